@@ -131,6 +131,7 @@ internal sealed class SimNode : SimHost
         Core = Broken.Forget(Core);
         NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
+        world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
         marks.Keep(output.Mark);

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using Patroni.Raft.UnitTests;
 using Xunit;
 using Xunit.Abstractions;
 
@@ -14,6 +15,7 @@ public sealed class SimulationTests(ITestOutputHelper output)
     private static ulong? Number(string name) =>
         ulong.TryParse(Environment.GetEnvironmentVariable(name), NumberStyles.None, CultureInfo.InvariantCulture, out ulong value) ? value : null;
 
+    private const ulong RecordedSeeds = 1000;
     private static readonly string? OnlyPlot = Environment.GetEnvironmentVariable("SIM_PLOT");
 
     /// <summary>One seed belongs to one plot; without its name it is a seed of no plot.</summary>
@@ -26,13 +28,15 @@ public sealed class SimulationTests(ITestOutputHelper output)
     {
         Plot plot = Enum.Parse<Plot>(plotName);
         ulong start = Number("SIM_SEED") ?? Number("SIM_START") ?? 1;
-        ulong count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? (plot == Plot.None ? 1000u : 100u) : 1;
+        ulong count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? (plot == Plot.None ? RecordedSeeds : 100) : 1;
         var watch = Stopwatch.StartNew();
         List<SimResult> failed = [];
+        string[] decided = new string[count];
         long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0, silences = 0;
         Parallel.For((long)start, (long)(start + count), seed =>
         {
             SimResult result = World.Run(SimOptions.Of((ulong)seed, plot: plot));
+            decided[(ulong)seed - start] = $"{seed} {result.Decisions}\n";
             Interlocked.Add(ref entries, result.Entries);
             Interlocked.Add(ref elections, result.Elections);
             Interlocked.Add(ref branches, result.Branches);
@@ -60,5 +64,7 @@ public sealed class SimulationTests(ITestOutputHelper output)
             output.WriteLine($"({kind.Key}) {kind.Count()}: {string.Join(' ', kind.Take(20).Select(static result => result.Options.Seed))}");
         foreach (SimResult result in failed.Take(30)) output.WriteLine($"seed {result.Options.Seed}: {result.Violation!.Message}");
         Assert.True(failed.Count == 0, failed.Count == 0 ? "" : $"{failed.Count} of {count} seeds failed, the first:\n{failed[0].Report}");
+        if ((plot, start, count) == (Plot.None, 1, RecordedSeeds))
+            RepositoryFiles.MustBe("tests/simulation/decisions.txt", $"seed turns proposals effects hash\n{string.Concat(decided)}");
     }
 }

@@ -5,7 +5,7 @@ namespace Patroni.Raft.Simulation;
 
 /// <summary>How one run ended.</summary>
 internal sealed record SimResult(SimOptions Options, InvariantViolation? Violation, ulong TraceHash, int Entries, int Elections, int Branches, int Looks,
-    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences, string Report);
+    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences, string Decisions, string Report);
 
 /// <summary>One run: true time, an event queue, the nodes and everything between them. Single-threaded; no real time, no real randomness.</summary>
 internal sealed class World
@@ -50,6 +50,7 @@ internal sealed class World
     public SimOptions Options { get; }
     public Rng Rng { get; }
     public Trace Trace { get; }
+    public DecisionRecord Decisions { get; } = new();
     public Oracle Oracle { get; }
     public CommitLedger Commits { get; }
     public FeedModel Feed { get; }
@@ -98,7 +99,7 @@ internal sealed class World
         if (isTold && !options.Traced) return Run(options with { Traced = true });
         return new(options, violation, world.Trace.Hash, world.Log.Entries.Count, world.Oracle.Elections, world.branches, world.looks, world.looksWithPrimary,
             world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack, world.Oracle.Silences,
-            violation is null ? "" : world.Report(violation));
+            world.Decisions.ToString(), violation is null ? "" : world.Report(violation));
     }
 
     private void Add(SimNode node)
