@@ -16,6 +16,8 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed record Observation(
     long ActionNumber, long BeganMs, DataView Data, ServerView Server, InstanceStatus? Status, ControlData? Control, (string Host, int Port)? Upstream)
 {
+    /// <summary><see cref="Upstream"/> as the core takes it.</summary>
+    public SenderAddress? Sender => Upstream is { } from ? new(from.Host, from.Port) : null;
     /// <summary>Whether the directory says durably that this node's agent has managed it.</summary>
     public bool IsManaged { get; init; }
     /// <summary>Whether it is known what the directory says of promotions and of whom it followed; without that nothing may be begun here.</summary>

@@ -12,6 +12,10 @@ internal sealed class OperatorRequests
     private volatile bool cloneWanted;
     private volatile bool cloning;
     private volatile bool cloneFromLeader;
+    private long shutdownAtMs;
+
+    /// <summary>When the agent was first told to end, CLOCK_BOOTTIME milliseconds; null when it was not.</summary>
+    public long? ShutdownAtMs => Interlocked.Read(ref shutdownAtMs) is > 0 and var toldMs ? toldMs : null;
 
     /// <summary>What the core should decide on; nothing once it began.</summary>
     public NodeRequest Current =>
@@ -28,6 +32,9 @@ internal sealed class OperatorRequests
 
     /// <summary>Whether that clone takes the leader's data.</summary>
     public bool CloneFromLeader => cloneFromLeader;
+
+    /// <summary>Notes that the agent is to end.</summary>
+    public void AskShutdown(long nowMs) => Interlocked.CompareExchange(ref shutdownAtMs, Math.Max(1, nowMs), 0);
 
     /// <summary>Notes the request for a restart, or null when one is under way.</summary>
     public PendingRestart? AskRestart(TimeSpan? timeout, RestoredData? restored = null)

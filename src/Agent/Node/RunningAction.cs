@@ -16,6 +16,9 @@ internal sealed class RunningAction(ActionKind kind, NodeName? copiedLeader, Can
     /// <summary>The leader that it copies; null when it copies none.</summary>
     public NodeName? CopiedLeader => copiedLeader;
 
+    /// <summary>Whether it replaces the data directory, which must find it empty.</summary>
+    public bool ReplacesData => kind is ActionKind.Initialize or ActionKind.Clone or ActionKind.Rewind or ActionKind.RemoveData;
+
     /// <summary>Tells the work that it is to end.</summary>
     public CancellationToken Token => source.Token;
 

@@ -124,7 +124,7 @@ public static class NodeHost
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
         ServiceManager manager)
     {
-        await using var agent = new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers) { LogBacklog = backlog };
+        await using var agent = new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog);
         await using ApiHost api = await ApiHost.StartAsync(agent, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
             raft.SharedPort);
         Watch(agent.Certificates, configuration, api);
@@ -138,7 +138,7 @@ public static class NodeHost
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
         ServiceManager manager)
     {
-        await using var witness = new WitnessAgent(configuration, cluster, raft, loggers) { LogBacklog = backlog };
+        await using var witness = new WitnessAgent(configuration, cluster, raft, loggers, backlog);
         await using ApiHost api = await ApiHost.StartAsync(witness, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
             raft.SharedPort);
         Watch(witness.Certificates, configuration, api);

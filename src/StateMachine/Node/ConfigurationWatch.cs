@@ -25,6 +25,9 @@ public sealed record ConfigurationWatch(long? Version, bool HasCopies, long DueM
     /// <summary>A starting agent.</summary>
     public static ConfigurationWatch None { get; } = new(null, false, 0);
 
+    /// <summary>Version of the dynamic configuration and number of the node's own file that were taken last, also when they are to be taken again.</summary>
+    public (long Version, long File) Taken { get; init; } = (-1, 0);
+
     /// <summary>Something was changed that belongs to it: a local file, or how PostgreSQL runs.</summary>
     public ConfigurationWatch Again() => Version is null ? this : this with { Version = null };
 

@@ -25,6 +25,9 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         Observed seen => Decide(seen, See(seen)),
         Ended ended => Keep(state.After(ended.Result)),
         Reconfigured => Keep(state.Anew()),
+        ConfigRead read => Configure(read),
+        ConfigStale => Keep(state with { Configuration = state.Configuration.Again() }),
+        ConfigUnwritten failed => Keep(state with { Configuration = state.Configuration.Failed(failed.NowMs) }),
         NamesSet ended => Keep(state with { Sync = state.Sync.After(ended) }),
         Begins begins => Begin(begins.Action, begins.Unprotected),
         ProvenStopped stopped => GiveAway(stopped.Release),
@@ -140,10 +143,22 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         return (arming, Arming.MarkOf(self, world.State, world.StateIsCurrent, lease, world.Data));
     }
 
+    /// <summary>Says whether a configuration is taken now. What failed may succeed under another one, and nobody waits for the pause after it.</summary>
+    private NodeOutput Configure(ConfigRead read)
+    {
+        ConfigurationWatch watch = read.HasCopies is { } hasCopies ? state.Configuration.Observe(hasCopies, read.CopiesSlots) : state.Configuration;
+        ConfigurationStep step = read.IsBusy ? ConfigurationStep.Later : watch.Next(self, read.State, state.Lease.Held, read.Server, read.Data, read.NowMs);
+        if (step == ConfigurationStep.Later || (step == ConfigurationStep.File && read.File == watch.Taken.File))
+            return ReferenceEquals(watch, state.Configuration) ? NodeOutput.Nothing : Keep(state with { Configuration = watch });
+        ConfigurationWatch next = step == ConfigurationStep.File
+            ? watch with { Taken = (watch.Taken.Version, read.File) }
+            : watch with { Taken = (read.State.Config.Version, read.File), Version = read.State.Config.Version };
+        state = (next.Taken == watch.Taken ? state : state.Anew()) with { Configuration = next };
+        return new() { Configuration = new(step, next.KeepsCopying(read.FollowsPrimary, read.State), UpstreamOf(read.State, read.Sender)) };
+    }
+
     /// <summary>The member that the standby follows: the one it was pointed to, or the one that PostgreSQL names.</summary>
-    /// <param name="cluster">The replicated state.</param>
-    /// <param name="sender">Where its WAL receiver connects to; null when that is not known.</param>
-    public NodeName? UpstreamOf(ClusterState cluster, SenderAddress? sender)
+    private NodeName? UpstreamOf(ClusterState cluster, SenderAddress? sender)
     {
         if (state.Upstream is { } pointed) return pointed.Name;
         if (sender is null) return null;

@@ -62,6 +62,35 @@ public sealed record Ended(ActionResult Result) : NodeInput;
 /// </summary>
 public sealed record Reconfigured : NodeInput;
 
+/// <summary>
+/// The configuration that there is, shown before each look at the world once the state is current. The answer is <see cref="NodeOutput.Configuration"/>.
+/// </summary>
+/// <param name="State">The applied state.</param>
+/// <param name="File">How often the node's own file was read anew in this life of the agent.</param>
+/// <param name="Server">The processes.</param>
+/// <param name="Data">The data directory.</param>
+/// <param name="NowMs">CLOCK_BOOTTIME milliseconds.</param>
+public sealed record ConfigRead(ClusterState State, long File, ServerView Server, DataView Data, long NowMs) : NodeInput
+{
+    /// <summary>Whether an action runs, or one has ended since PostgreSQL was looked at.</summary>
+    public bool IsBusy { get; init; }
+    /// <summary>Whether PostgreSQL holds logical slots that it copied from the primary; null when it does not answer.</summary>
+    public bool? HasCopies { get; init; }
+    /// <summary>Whether PostgreSQL was told to copy them.</summary>
+    public bool CopiesSlots { get; init; }
+    /// <summary>Whether the node's own file lets it stream from the primary only.</summary>
+    public bool FollowsPrimary { get; init; }
+    /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
+    public SenderAddress? Sender { get; init; }
+}
+
+/// <summary>The configuration must be taken once more: a file was read anew or corrected, or PostgreSQL runs otherwise.</summary>
+public sealed record ConfigStale : NodeInput;
+
+/// <summary>PostgreSQL's files could not be written for the configuration that was taken.</summary>
+/// <param name="NowMs">CLOCK_BOOTTIME milliseconds.</param>
+public sealed record ConfigUnwritten(long NowMs) : NodeInput;
+
 /// <summary>An action that was ordered begins now: nothing else runs, nobody fences, and what must protect it is there.</summary>
 /// <param name="Action">The action.</param>
 public sealed record Begins(NodeAction Action) : NodeInput

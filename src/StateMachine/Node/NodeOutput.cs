@@ -27,6 +27,8 @@ public sealed record NodeOutput
     public PromisedRound? Asks { get; init; }
     /// <summary>The node to whose host a connection is to be tried, the primary or a silent standby of this one; null when none is.</summary>
     public NodeName? Reaches { get; init; }
+    /// <summary>The answer to <see cref="ConfigRead"/>; null when nothing is taken now.</summary>
+    public TakeConfiguration? Configuration { get; init; }
     /// <summary>What was decided and why; null when the input was no look at the world.</summary>
     public Decision? Decision { get; init; }
     /// <summary>What it was decided from.</summary>
@@ -44,6 +46,12 @@ public sealed record NodeOutput
     /// <summary>The lease as it is without what <see cref="Proposals"/> may change about it.</summary>
     internal LeaseKeeper Proven { get; init; } = LeaseKeeper.Empty;
 }
+
+/// <summary>Bring the configuration that was shown into force.</summary>
+/// <param name="Step">How much of it; never <see cref="ConfigurationStep.Later"/>.</param>
+/// <param name="KeepsCopying">Whether PostgreSQL is to copy logical slots, though none is wanted any more.</param>
+/// <param name="Upstream">The member that a standby goes on to follow.</param>
+public sealed record TakeConfiguration(ConfigurationStep Step, bool KeepsCopying, NodeName? Upstream);
 
 /// <summary>Something that all who fence must know before anything relies on it.</summary>
 public abstract record Safeguard;

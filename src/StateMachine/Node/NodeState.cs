@@ -24,6 +24,8 @@ public sealed record NodeState
     public ClockWatch Clocks { get; init; } = ClockWatch.None;
     /// <summary>When the last turn began, CLOCK_BOOTTIME milliseconds.</summary>
     public long SeenMs { get; init; }
+    /// <summary>Which configuration is in force.</summary>
+    public ConfigurationWatch Configuration { get; init; } = ConfigurationWatch.None;
     /// <summary>How the last action ended.</summary>
     public ActionResult? LastAction { get; init; }
     /// <summary>What was tried in vain.</summary>

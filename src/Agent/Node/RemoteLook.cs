@@ -7,7 +7,7 @@ using Patroni.Raft.StateMachine;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>The other site, as a standby leader that does not stream finds it.</summary>
-public sealed partial class NodeAgent
+internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, InstanceLooks looks, ILogger log)
 {
     private static readonly TimeSpan RemoteLimit = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan RemotePause = TimeSpan.FromSeconds(2);
@@ -18,8 +18,14 @@ public sealed partial class NodeAgent
     private int lookingAtRemote;
     private (string? Host, int? Port) sender;
 
-    /// <inheritdoc/>
-    public Task<RemoteAnswer> AskRemoteAsync(CancellationToken cancellation)
+    /// <summary>What was found there last; null when nobody answered, or was asked.</summary>
+    public RemoteSight? Sight => remote;
+
+    /// <summary>Why nothing was found; empty when something was, or nobody was asked.</summary>
+    public string Problem => remoteProblem;
+
+    /// <inheritdoc cref="INode.AskRemoteAsync"/>
+    public Task<RemoteAnswer> AskAsync(CancellationToken cancellation)
     {
         // However many ask here, there one connection is taken from those of the standbys.
         lock (remoteAsked)
@@ -29,32 +35,32 @@ public sealed partial class NodeAgent
         }
     }
 
-    private async Task<RemoteAnswer> FindRemoteAsync() => cluster.Current.State.Settings.Remote is { Host.Length: > 0 } wanted
-        ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, ending.Token)
+    private async Task<RemoteAnswer> FindRemoteAsync() => voter.Cluster.Current.State.Settings.Remote is { Host.Length: > 0 } wanted
+        ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
         : new(null, "no host is followed");
 
     /// <summary>
     /// Who sends after a break may be another primary over there, on a timeline of the same number that is not the one here. PostgreSQL would go on with it.
     /// </summary>
-    private void WatchSender(NodeView view, Observation seen)
+    public void WatchSender(NodeView view, Observation seen)
     {
-        (string? Host, int? Port) now = view.State.IsStandbyCluster && view.State.Leader == Self
+        (string? Host, int? Port) now = view.State.IsStandbyCluster && view.State.Leader == view.Self
             && seen is { Beginning.Wal.IsEmpty: false, Status.Receiver: { IsStreaming: true } receiver } ? (receiver.SenderHost, receiver.SenderPort) : default;
-        if (now != sender && (now.Host is null || AskOtherSite(isStreaming: true))) sender = now;
+        if (now != sender && (now.Host is null || Begin(isStreaming: true))) sender = now;
     }
 
     /// <summary>Asks beside the loop: a host that is not there keeps nobody waiting. False when it is being asked already.</summary>
     /// <param name="isStreaming">Whether WAL comes from there, and nothing is asked but whether it fits.</param>
-    private bool AskOtherSite(bool isStreaming = false)
+    public bool Begin(bool isStreaming = false)
     {
         if (Interlocked.Exchange(ref lookingAtRemote, 1) == 1) return false;
-        Epoch epoch = cluster.Current.State.Lease?.Epoch ?? default;
+        Epoch epoch = voter.Cluster.Current.State.Lease?.Epoch ?? default;
         _ = Task.Run(async () =>
         {
             try
             {
                 await LookAtOtherSiteAsync(epoch, isStreaming);
-                if (!isStreaming && (remote is null || remoteProblem.Length > 0)) await Task.Delay(RemotePause, ending.Token);
+                if (!isStreaming && (remote is null || remoteProblem.Length > 0)) await Task.Delay(RemotePause, voter.Ending);
             }
             catch (OperationCanceledException)
             {
@@ -63,7 +69,7 @@ public sealed partial class NodeAgent
             finally
             {
                 Volatile.Write(ref lookingAtRemote, 0);
-                Wake();
+                voter.Mailbox.Wake();
             }
         });
         return true;
@@ -72,19 +78,19 @@ public sealed partial class NodeAgent
     private async Task LookAtOtherSiteAsync(Epoch epoch, bool isStreaming)
     {
         // Before anybody is asked: what comes meanwhile may be written over it.
-        TimelineBeginning? mine = observation?.Beginning;
+        TimelineBeginning? mine = looks.Latest?.Beginning;
         // What was found once stays true when the first WAL is gone over there, or nobody answers.
         RemoteSight? twin = remote is { IsTwin: true } before && before.Epoch == epoch ? before : null;
-        (RemoteStatus? found, string? problem) = await AskRemoteAsync(ending.Token);
+        (RemoteStatus? found, string? problem) = await AskAsync(voter.Ending);
         RemoteSight? seen = null;
         if (found is not null)
         {
-            (var history, problem) = await RemoteServers.HistoryAsync(found, instance.Settings, RemoteLimit, ending.Token);
+            (var history, problem) = await RemoteServers.HistoryAsync(found, instance.Settings, RemoteLimit, voter.Ending);
             if (history is { } known)
             {
                 // A standby over there may itself be what a lost primary left behind.
                 bool? differs = mine is null || !found.IsWritable ? null
-                    : await mine.DiffersAsync(found, known.Timeline, known.Left, instance.Settings, RemoteLimit, ending.Token);
+                    : await mine.DiffersAsync(found, known.Timeline, known.Left, instance.Settings, RemoteLimit, voter.Ending);
                 seen = new(found.SystemIdentifier, known.Timeline, found.Position, known.Left, found.IsWritable, epoch, BootClock.NowMs);
                 seen = seen with { IsTwin = differs ?? (twin is not null && (mine is null || seen.EndOf(mine.Timeline) is not null)) };
             }

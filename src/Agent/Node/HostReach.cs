@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net.Sockets;
+using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine;
 
@@ -10,7 +11,7 @@ namespace Patroni.Raft.Agent.Node;
 /// Whether the host of another node takes connections: by that a synchronous standby finds out that the primary is gone, and the primary that a standby is
 /// which confirms nothing.
 /// </summary>
-public sealed partial class NodeAgent
+internal sealed class HostReach(Action ended, CancellationToken ending)
 {
     /// <summary>
     /// A first packet that is lost is sent again after a second; later answers are not waited for. An attempt at both ports is a little longer than the silence
@@ -21,8 +22,14 @@ public sealed partial class NodeAgent
     private TcpClient? held;
     private int reaching;
 
+    /// <summary>Whether an attempt is under way.</summary>
+    public bool IsUnderWay => Volatile.Read(ref reaching) == 1;
+
+    /// <summary>What came of the attempts since the last call.</summary>
+    public ImmutableArray<Contact> TakeContacts() => contacts.TakeAll();
+
     /// <summary>Tries it beside the loop: the agent first, and only when that does not take the connection PostgreSQL, which may log it.</summary>
-    private void Reach(NodeName node, ClusterState state)
+    public void Try(NodeName node, ClusterState state)
     {
         if (state.Members.TryGetValue(node, out Member? member)) Reach(member.Report, node, mayHold: true);
     }
@@ -53,7 +60,7 @@ public sealed partial class NodeAgent
             finally
             {
                 Volatile.Write(ref reaching, 0);
-                Wake();
+                ended();
             }
         });
     }
@@ -66,7 +73,7 @@ public sealed partial class NodeAgent
     {
         try
         {
-            while (await agent.GetStream().ReadAsync(new byte[1], ending.Token) > 0) continue;
+            while (await agent.GetStream().ReadAsync(new byte[1], ending) > 0) continue;
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException or InvalidOperationException or OperationCanceledException)
         {
@@ -80,7 +87,7 @@ public sealed partial class NodeAgent
     /// <summary>One attempt; the connection is the caller's when it was taken.</summary>
     private async Task<(ContactKind Kind, TcpClient? Client)> ConnectAsync(string host, int port)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(ending.Token);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(ending);
         limit.CancelAfter(ConnectLimit);
         var client = new TcpClient();
         try
@@ -98,13 +105,5 @@ public sealed partial class NodeAgent
             client.Dispose();
             return (ContactKind.Unreachable, null);
         }
-    }
-
-    private ImmutableArray<Contact> Contacts()
-    {
-        if (contacts.IsEmpty) return [];
-        var all = ImmutableArray.CreateBuilder<Contact>();
-        while (contacts.TryDequeue(out Contact? one)) all.Add(one);
-        return all.ToImmutable();
     }
 }

@@ -1,0 +1,218 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>The driver of the core: it shows the core what there is, and has <see cref="NodeParts"/> do what the core says, in that order.</summary>
+internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
+{
+    private readonly NodeLook look = new(parts, voter);
+    private readonly NodeStatus status = new(parts, voter, parts.Log);
+    private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private NodeCore core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty);
+
+    /// <summary>What the core remembers; for any thread.</summary>
+    public NodeState State => core.State;
+
+    /// <summary>The node as of the last turn.</summary>
+    public NodeSnapshot Snapshot => status.Snapshot;
+
+    /// <summary>The exit code, when the core has decided that the agent ends.</summary>
+    public Task<int> Ended => ended.Task;
+
+    /// <summary>Begins with the lease of an earlier life of the agent; before the first turn.</summary>
+    public void Inherit(HeldLease left) => core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty.Restore(left));
+
+    public void Interrupted() => core.Step(new Interrupted());
+
+    public long? Turn()
+    {
+        long now = BootClock.NowMs;
+        AppliedCluster applied = voter.Cluster.Current;
+        // Before the mailbox: the core knows of every end that is older than the look.
+        if (parts.Looks.Latest is not { } seen) return null;
+        while (voter.Mailbox.TryTake(out NodeInput? input)) core.Step(input);
+        // Whatever the group does: where a certificate has ended it may have no quorum before a renewed one is taken.
+        voter.Certificates.Look();
+        // The log of an agent that was started again tells the past first. PostgreSQL has long had what was decided since, and must not be given that back.
+        if (applied.IsCurrent) Configure(applied.State, seen);
+
+        NodeOutput output = core.Step(look.Take(applied, seen, now));
+        (NodeView view, Decision decision) = (output.View!, output.Decision!);
+        status.Tell(decision, view, State.Lease.IsInDoubt);
+        Prepare(output, view);
+        Carry(output, view);
+        parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Held, view.State.Settings);
+        parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.Progress.IsMoving;
+        ImmutableArray<SlotDuty> slotPlan = SlotPlan.Of(view);
+        if (SlotPlan.IsDue(view, decision))
+        {
+            parts.Slots.Maintain(slotPlan, seen.BeganMs);
+            parts.Feeds.Maintain(slotPlan, seen.BeganMs);
+        }
+        parts.Horizons.Ask(view);
+        parts.Remote.WatchSender(view, seen);
+        status.Publish(output, State, seen, slotPlan, look.ServerVersion);
+        if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
+        // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.
+        return State.Lease.Held is { Unbounded: false } lease && parts.Watchdog.LastKeepAliveMs(lease) is { } last && last > now
+            ? Math.Min(output.WakeAtMs, last)
+            : output.WakeAtMs;
+    }
+
+    /// <summary>Brings a changed configuration, dynamic or local, into force when the core lets it: the look of this turn sees the new one.</summary>
+    private void Configure(ClusterState state, Observation seen)
+    {
+        bool isBusy = parts.Actions.Running is not null || seen.ActionNumber != parts.Actions.Number;
+        if (core.Step(parts.Configuration.Read(state, seen, isBusy)).Configuration is not { } order) return;
+        parts.Configuration.Take(order, state, seen.Data);
+        parts.Awaited.Forget();
+        if (order.Step != ConfigurationStep.Files) return;
+        var context = new ActionContext(state, seen.Status, default, default);
+        parts.Actions.Launch(ActionKind.Follow, null, NodeDecisions.ContextOf(state),
+            async running => parts.Configuration.Rewritten(await parts.Executor.ReconfigureAsync(order.Upstream, context, running.Token)),
+            failure =>
+            {
+                if (failure is null) parts.Callbacks.Reloaded();
+            });
+    }
+
+    /// <summary>What must be under way before anything is proposed or begun.</summary>
+    private void Prepare(NodeOutput output, NodeView view)
+    {
+        parts.Callbacks.Observe(view);
+        if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
+        parts.Looks.Observer.Want(output.Mark);
+        if (output.LooksAgain) parts.Looks.Trigger();
+        if (output.TriesUpstream) parts.Instance.Controller.Reload();
+        if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
+        if (view is { IsBusy: false, Server: ServerStarting }) parts.Requests.SettleStarting();
+        // Who enters the synchronous set, and may be elected, has been waited for by then.
+        if (view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view)) parts.Awaited.Keep(view.FeedStandbys, view.PostmasterStartUnixUs);
+        // Before anything is given away.
+        parts.Addresses.Turn(output.Addresses, view.NowMs);
+    }
+
+    /// <summary>Who fences is told first, then the log, then the rest is done. What must be held, and is not, keeps its proposals back.</summary>
+    private void Carry(NodeOutput output, NodeView view)
+    {
+        bool isHeld = true;
+        foreach (Safeguard first in output.First) isHeld &= parts.Fencing.Secure(first);
+        if (!isHeld) output = core.Step(new Unheld(output));
+        foreach (Proposal proposal in output.Proposals)
+        {
+            // A promise may have been given since this turn began.
+            if (proposal.Command is StandForElection stand && !parts.Rounds.Given.TryStand(stand.Vacancy)) continue;
+            voter.Proposer.Post(proposal, TimeSpan.FromMilliseconds(view.State.Settings.RetryTimeoutMs), voter.Mailbox.Wake);
+        }
+        foreach (Effect effect in output.Effects) Execute(effect, view);
+        if (output.Asks is { } asks) parts.Rounds.Ask(asks, view);
+        if (output.Reaches is { } node) parts.Reach.Try(node, view.State);
+    }
+
+    private void Execute(Effect effect, NodeView view)
+    {
+        switch (effect)
+        {
+            case GiveAway release:
+                // The next holder takes the addresses at once. Their end here wakes the node.
+                if (!parts.Addresses.AreGone(view.NowMs, view.State.Settings.TtlMs)) break;
+                // What was looked at may be older than what others started since.
+                if (parts.Instance.Controller.VerifyStopped() is { IsCurrent: true }) Carry(core.Step(new ProvenStopped(release.Command)), view);
+                else parts.Looks.Trigger();
+                break;
+            case RunAction when parts.Fencing.IsFencing:
+                // The fence was begun beside this turn; its end leads to another look.
+                break;
+            case RunAction run:
+                Begin(run.Action, view);
+                break;
+            case CancelAction:
+                parts.Actions.Running?.Cancel();
+                break;
+            case Fence order:
+                parts.Fencing.Begin(order.GivesUpStart, NodeDecisions.ContextOf(view.State));
+                break;
+            case RefuseRequest refusal:
+                parts.Requests.Refuse(refusal.Reason);
+                break;
+            case RequestCheckpoint:
+                parts.Checkpoints.Ask(view.State);
+                break;
+            case EndAgent end:
+                LogEnding(parts.Log, end.IsError ? "refused" : "requested");
+                ended.TrySetResult(end.IsError ? 1 : 0);
+                break;
+            case LookAtRemote:
+                parts.Remote.Begin();
+                break;
+            case SetNames order:
+                parts.Names.Set(order, parts.Awaited.Work, voter.Ending);
+                break;
+            case PreparePoolers order:
+                parts.Poolers.Prepare(order.RequestIndex);
+                break;
+            case PausePoolers order:
+                parts.Poolers.Pause(order.Hold);
+                break;
+            case ResumePoolers order:
+                parts.Poolers.Resume(order.Hold, order.Poolers);
+                break;
+            case ForgetFence over:
+                parts.Guard.Forget(over.Report);
+                break;
+            default:
+                throw new InvalidOperationException($"{effect.GetType().Name} has no executor.");
+        }
+    }
+
+    private void Begin(NodeAction action, NodeView view)
+    {
+        // An action may replace the directory, which must find it empty.
+        parts.Looks.Observer.Want(ManagedMark.Keep);
+        string? unprotected = NodeDecisions.NeedsWatchdog(action, view.State.Settings) ? parts.Watchdog.Activate(view.State.Settings) : null;
+        var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
+            (view.Data as PresentData)?.Incarnation ?? default)
+        { FeedStandbys = view.FeedStandbys };
+        bool isReload = CallbackWatch.IsReload(action, State.Upstream?.Name);
+        NodeOutput output = core.Step(new Begins(action) { Unprotected = unprotected });
+        if (output.IsVetoed)
+        {
+            voter.Mailbox.Wake();
+            return;
+        }
+        parts.Requests.Began(action);
+        Carry(output, view);
+        Task copyWritten = parts.Configuration.CopyWritten;
+        parts.Actions.Launch(action.Kind, action.CopiedLeader, NodeDecisions.ContextOf(view.State),
+            async running =>
+            {
+                if (running.ReplacesData) await copyWritten.WaitAsync(running.Token);
+                return await parts.Executor.RunAsync(action, context, running.Token);
+            },
+            failure =>
+            {
+                if (failure is null) Succeeded(action, view, isReload);
+                parts.Requests.Ended(action.Kind, failure, parts.Instance.Former?.ToString());
+            });
+    }
+
+    /// <summary>Beside the loop, with the view from which the action was decided.</summary>
+    private void Succeeded(NodeAction action, NodeView view, bool isReload)
+    {
+        if (isReload) parts.Callbacks.Reloaded();
+        if (action is PromoteAction)
+            foreach (string copy in FeedSlots.Doubtful(view)) parts.TellSlot(copy, SlotFate.Unproven);
+        // A promoted server keeps the standby's settings until it is told otherwise; nothing waits for that.
+        if (action is PromoteAction || (action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer))
+            parts.Configuration.TakeAgain();
+    }
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "The agent ends ({Why})")]
+    private static partial void LogEnding(ILogger logger, string why);
+}

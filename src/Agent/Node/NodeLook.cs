@@ -1,0 +1,200 @@
+using System.Text;
+using System.Text.Json;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>Reads everything that a turn is decided from, once. Called by the loop alone.</summary>
+internal sealed class NodeLook(NodeParts parts, Voter voter)
+{
+    /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
+    private const int ReadingLimitMs = 20;
+    private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
+
+    /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>
+    public int ServerVersion { get; private set; }
+
+    /// <summary>Both clocks at one moment; null when this thread was held up between them.</summary>
+    public static ClockReading? ReadClocks()
+    {
+        long before = BootClock.NowMs, unix = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), after = BootClock.NowMs;
+        return after - before <= ReadingLimitMs ? new(before, unix) : null;
+    }
+
+    public Observed Take(AppliedCluster applied, Observation seen, long now)
+    {
+        // In this order: what ended before it was seen to run is counted in the number that is read after it.
+        RunningAction? underWay = parts.Actions.Running;
+        // Without its marks nothing is begun by what is there; renewals, and what the Raft leader does for all, go on.
+        bool isOutdated = parts.Fencing.IsFencing || seen.ActionNumber != parts.Actions.Number || !seen.AreMarksKnown;
+        bool startsNewCluster = parts.Instance.Controller.Current?.Request?.Mode == LaunchMode.Private;
+        if (seen.Status is { } status) ServerVersion = status.ServerVersion;
+        NodeView world = World(applied, seen, now, underWay, isOutdated, startsNewCluster);
+        return new()
+        {
+            World = world,
+            Own = new(voter.Self, world.RaftAddress, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
+            Clock = applied.Clock,
+            LeadsGroup = voter.Raft.IsLeader,
+            StartedMs = voter.StartedMs,
+            LookedMs = seen.BeganMs,
+            Clocks = ReadClocks(),
+            DataProbe = parts.DataProbe.Latest,
+            RaftProbe = voter.RaftProbe.Latest,
+            Promised = parts.Rounds.TakePromised(),
+            IsAsking = parts.Rounds.IsAsking,
+            IsReaching = parts.Reach.IsUnderWay,
+            Contacts = parts.Reach.TakeContacts(),
+            UnderWay = voter.Proposer.UnderWay,
+            Sender = seen.Sender,
+        };
+    }
+
+    private NodeView World(AppliedCluster applied, Observation seen, long now, RunningAction? underWay, bool isOutdated, bool startsNewCluster)
+    {
+        ClusterState state = applied.State;
+        long? shutdownAtMs = parts.Requests.ShutdownAtMs;
+        (string bootstrapConfig, string? configProblem) = parts.Configuration.BootstrapConfig(state, seen);
+        return new()
+        {
+            Self = voter.Self,
+            RaftAddress = voter.Address,
+            NowMs = now,
+            UnixNowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+            State = state,
+            StateIsCurrent = applied.IsCurrent,
+            GuardMissingSinceMs = parts.Guard.MissingSinceMs,
+            GuardProblem = parts.Guard.Problem,
+            Fenced = parts.Guard.Fenced,
+            WatchdogProblem = parts.Watchdog.Problem(state.Settings, now),
+            Promise = parts.Rounds.Given.Current(state, now),
+            Data = seen.Data,
+            IsManaged = seen.IsManaged,
+            DirectoryTaken = parts.Owner.Current.Taken,
+            DirectoryProblem = parts.Owner.Current.Problem,
+            Server = seen.Server,
+            MayBeWritable = parts.Fencing.IsArmed,
+            Mark = seen.Promotion,
+            Followed = seen.Followed,
+            Traits = Traits(),
+            Report = Report(state, seen),
+            ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
+            BootstrapConfigJson = bootstrapConfig,
+            BootstrapConfigProblem = configProblem,
+            ExpectedPeers = voter.Configuration.Current.Raft.Partners.Length + 1,
+            ShutdownRequested = shutdownAtMs is not null,
+            ShutdownAtMs = shutdownAtMs,
+            Request = parts.Requests.Current,
+            RequestTimeoutMs = parts.Requests.TimeoutMs,
+            Restored = parts.Requests.Restored,
+            CloneFromLeader = parts.Requests.CloneFromLeader,
+            IsCloneAsked = parts.Requests.IsCloning,
+            PostmasterStartUnixUs = seen.Status is { } status
+                ? (status.PostmasterStartTime.UtcTicks - DateTimeOffset.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond
+                : 0,
+            ArchiveWaiting = seen.ArchiveWaiting,
+            Poolers = parts.Poolers.Work,
+            Remote = parts.Remote.Sight,
+            RemoteProblem = parts.Remote.Problem,
+            Slots = seen.Status?.Slots ?? [],
+            Horizons = parts.Horizons.Latest,
+            ToldSlots = parts.Rounds.SlotsOf(state),
+            Names = seen is { Status: { } asked, AreNamesManaged: { } managed } ? new(asked.SynchronousStandbyNames, managed) : null,
+            Running = underWay?.Kind,
+            CopiedLeader = underWay?.CopiedLeader,
+            Interrupts = parts.Executor.Interrupts,
+            StartsNewCluster = startsNewCluster,
+            IsOutdated = isOutdated,
+            AreMarksKnown = seen.AreMarksKnown,
+        };
+    }
+
+    /// <summary>What only this process knows of the node; the core says the rest.</summary>
+    private MemberReport Report(ClusterState state, Observation seen)
+    {
+        NodeConfiguration node = voter.Configuration.Current;
+        LocalPostgres postgres = node.Postgresql!;
+        InstanceStatus? status = seen.Status ?? seen.Last;
+        return new()
+        {
+            ApiUrl = $"{node.RestApi.Url}/patroni",
+            Host = postgres.ConnectAddress.Host,
+            Port = postgres.ConnectAddress.Port,
+            Timeline = status?.Timeline ?? (seen.Data as PresentData)?.Timeline ?? default,
+            WriteLsn = status is { InRecovery: false } ? status.WriteLsn : default,
+            ReceiveLsn = status is { InRecovery: true } ? status.ReceiveLsn ?? default : default,
+            ReplayLsn = status is { InRecovery: true } ? status.ReplayLsn ?? default : default,
+            AgentVersion = Voter.Version,
+            ServerVersion = status?.ServerVersion ?? ServerVersion,
+            TagsJson = MemberTags.WithVip(node.TagsJson, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
+            PendingRestartJson = PendingRestart(status),
+            Progress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
+            Note = parts.Fencing.LeaseProblem.Length > 0
+                ? $"the lease file cannot be written: {parts.Fencing.LeaseProblem}"
+                : parts.Configuration.Trouble(status) is { Length: > 0 } trouble ? trouble
+                : parts.Addresses.Problem.Length > 0 ? parts.Addresses.Problem
+                : seen.TurnedAway.Length > 0 ? $"it gets no WAL, because whom it follows turns it away: {seen.TurnedAway}"
+                : voter.Certificates.Trouble,
+            WatchdogFailed = parts.Watchdog.Problem(state.Settings, BootClock.NowMs) is not null,
+        };
+    }
+
+    private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
+        && status.Port == postgres.Port && status.ListenAddresses.Split(',', StringSplitOptions.TrimEntries).SequenceEqual(postgres.ListenHosts);
+
+    private static string PendingRestart(InstanceStatus? status)
+    {
+        if (status is null || status.PendingRestart.IsEmpty) return "";
+        using var buffer = new MemoryStream();
+        using (var json = new Utf8JsonWriter(buffer))
+        {
+            json.WriteStartObject();
+            foreach (PendingSetting setting in status.PendingRestart)
+            {
+                json.WriteStartObject(setting.Name);
+                json.WriteString("old_value", setting.OldValue);
+                json.WriteString("new_value", setting.NewValue);
+                json.WriteEndObject();
+            }
+            json.WriteEndObject();
+        }
+        return Encoding.UTF8.GetString(buffer.ToArray());
+    }
+
+    /// <summary>What the configuration says of the node: the very object of the last turn as long as nobody changed it.</summary>
+    private NodeTraits Traits()
+    {
+        NodeConfiguration node = voter.Configuration.Current;
+        PostgresSettings postgres = parts.Instance.Settings;
+        if (traits is not { } known || !ReferenceEquals(known.Node, node) || !ReferenceEquals(known.Postgres, postgres))
+            traits = known = (node, postgres, TraitsOf(node, postgres));
+        return known.Traits;
+    }
+
+    private static NodeTraits TraitsOf(NodeConfiguration node, PostgresSettings postgres)
+    {
+        TagSettings tags = node.Tags;
+        return new()
+        {
+            FailoverPriority = tags.NoFailover ? 0 : tags.FailoverPriority,
+            UsePgRewind = postgres.UsePgRewind,
+            RemoveDataOnRewindFailure = postgres.RemoveDataDirectoryOnRewindFailure,
+            RemoveDataOnDivergedTimelines = postgres.RemoveDataDirectoryOnDivergedTimelines,
+            HasCustomBootstrap = postgres.CustomBootstrap is not null,
+            RestoresFromArchive = postgres.RecoveryConf.ContainsKey("restore_command") || postgres.Parameters.ContainsKey("restore_command"),
+            RestoresWithoutLeader = postgres.RestoresWithoutLeader,
+            ClonesOverData = postgres.ClonesOverData,
+            NoStream = tags.NoStream,
+            ReplicateFrom = tags.ReplicateFrom is { Length: > 0 } from ? new NodeName(from) : null,
+            Poolers = node.Pooler?.Names ?? [],
+            ResumeTimeoutMs = (long)(node.Pooler?.ResumeTimeout.TotalMilliseconds ?? 0),
+            ProxyUrl = node.Postgresql is { ProxyAddress: { } proxy } local ? $"postgres://{proxy}/{local.Database}" : "",
+        };
+    }
+}

@@ -1,0 +1,134 @@
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Addresses;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Poolers;
+using Patroni.Raft.Agent.Watchdogs;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>Everything that observes or acts for a node with PostgreSQL, put together. No part decides, and none holds up the loop.</summary>
+internal sealed class NodeParts : IAsyncDisposable
+{
+    private readonly Voter voter;
+
+    /// <param name="voter">The node.</param>
+    /// <param name="guardCommand">How the guard is started.</param>
+    /// <param name="held">The lease that the core has proven.</param>
+    public NodeParts(Voter voter, GuardCommand guardCommand, Func<HeldLease?> held)
+    {
+        this.voter = voter;
+        (ConfigurationStore files, ILoggerFactory loggers) = (voter.Configuration, voter.Loggers);
+        Action wake = voter.Mailbox.Wake;
+        Log = loggers.CreateLogger<NodeAgent>();
+        PostgresSettings settings = ConfigurationKeeper.LastKnown(files.Current);
+        Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger<GuardKeeper>());
+        Watchdog = new(() => files.Current.Watchdog, loggers.CreateLogger<WatchdogKeeper>());
+        Instance = new(settings, Guard, loggers);
+        Alone = new(Guard.Files);
+        Owner = new(() => Instance.Settings.DataDir, voter.Self, LookAgain, loggers.CreateLogger<OwnerKeeper>()) { Alone = Alone.Take };
+        Looks = new(voter, new(Instance, voter.Self, Owner));
+        // It may have fenced.
+        Guard.Changed += LookAgain;
+        Actions = new(voter.Mailbox, Looks.Observer, voter.Ending);
+        Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
+            loggers.CreateLogger<ActionExecutor>())
+        {
+            CurrentState = () => voter.Cluster.Current.State,
+            WhyNotOurs = () => Owner.Look().Problem,
+            SettingsOf = dynamic => AgentSettings.ForPostgres(files.Current, dynamic),
+        };
+        Fencing = new(Instance.Controller, Guard, Actions, Looks.Trigger, Log);
+        Rounds = new(voter, Instance, () => Fencing.IsArmed);
+        Reach = new(wake, voter.Ending);
+        Remote = new(voter, Instance, Looks, Log);
+        Checkpoints = new(Instance, Looks.Trigger, Log, voter.Ending);
+        Callbacks = new(Instance, new(loggers.CreateLogger<Callbacks>()));
+        Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
+        Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
+        Awaited = new(Instance, loggers.CreateLogger<AwaitedKeeper>());
+        Horizons = new(Instance, wake, loggers.CreateLogger<HorizonWatch>());
+        Names = new(Instance, NamesAreSet, loggers.CreateLogger<NamesKeeper>());
+        Poolers = new(files, voter.Cluster, Instance, wake, voter.Ending, loggers.CreateLogger<PoolerKeeper>());
+        Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());
+        Configuration = new(voter, Instance, Log);
+        DataProbe = new(ProbedDirectories, wake);
+    }
+
+    /// <summary>The log of the HA loop, under one name whichever part speaks.</summary>
+    public ILogger Log { get; }
+    public GuardKeeper Guard { get; }
+    public WatchdogKeeper Watchdog { get; }
+    public LocalInstance Instance { get; }
+    public AgentLock Alone { get; }
+    public OwnerKeeper Owner { get; }
+    public InstanceLooks Looks { get; }
+    public ActionSlot Actions { get; }
+    public ActionExecutor Executor { get; }
+    public Fencing Fencing { get; }
+    public PromiseRounds Rounds { get; }
+    public HostReach Reach { get; }
+    public RemoteLook Remote { get; }
+    public CheckpointKeeper Checkpoints { get; }
+    public CallbackKeeper Callbacks { get; }
+    public SlotMaintenance Slots { get; }
+    public SlotMaintenance Feeds { get; }
+    public AwaitedKeeper Awaited { get; }
+    public HorizonWatch Horizons { get; }
+    public NamesKeeper Names { get; }
+    public PoolerKeeper Poolers { get; }
+    public AddressKeeper Addresses { get; }
+    public ConfigurationKeeper Configuration { get; }
+    public DiskProbe DataProbe { get; }
+    public OperatorRequests Requests { get; } = new();
+
+    /// <summary>Whether a look at PostgreSQL began after everything that was done here.</summary>
+    public bool IsFresh(Observation seen) => Actions.Running is null && !Fencing.IsFencing && seen.ActionNumber == Actions.Number;
+
+    /// <summary>Tells the history what became of a slot. Once: the log of this node says it too, and nothing depends on it.</summary>
+    public void TellSlot(string name, SlotFate? fate)
+    {
+        ClusterState state = voter.Cluster.Current.State;
+        if (fate is not { } known || state.FeatureLevel < ClusterStateMachine.SlotsLevel) return;
+        var report = new Proposal(voter.Proposer.NextId(), new ReportSlot(voter.Self, name, known), false);
+        voter.Proposer.Post(report, TimeSpan.FromMilliseconds(state.Settings.TtlMs), voter.Mailbox.Wake);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Fencing.Dispose();
+        Guard.Dispose();
+        Owner.Dispose();
+        DataProbe.Dispose();
+        Watchdog.Dispose();
+        Rounds.Dispose();
+        await Instance.DisposeAsync();
+    }
+
+    private void LookAgain()
+    {
+        Looks.Trigger();
+        voter.Mailbox.Wake();
+    }
+
+    /// <summary>What was seen before says nothing of the names any more.</summary>
+    private void NamesAreSet(NamesSet set)
+    {
+        voter.Mailbox.Put(set);
+        LookAgain();
+    }
+
+    /// <summary>
+    /// Where to probe data and WAL: in directories whose foreign files no tool copies. Not while an action may replace the data directory, which
+    /// must find it empty.
+    /// </summary>
+    private IReadOnlyList<string> ProbedDirectories()
+    {
+        if (Actions.Running is { ReplacesData: true } || Looks.Latest?.Data is not PresentData) return [];
+        string data = Instance.Settings.DataDir;
+        return [Path.Combine(data, "pg_wal"), Path.Combine(data, "pg_snapshots")];
+    }
+}

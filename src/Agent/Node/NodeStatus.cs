@@ -1,0 +1,125 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Raft;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>What people see of the turns: the snapshot from which the API answers, and a line in the log for what is new. Written by the loop alone.</summary>
+internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger log)
+{
+    private const long DoubtToldMs = 60_000;
+    private long groupSeenMs = BootClock.NowMs;
+    private NodeRule? lastRule;
+    private string lastRefusal = "";
+    private PostgresRole lastRole;
+    private bool wasInDoubt;
+    private long? doubtToldMs;
+    private ImmutableArray<string> notWaitingTold = [];
+    private volatile NodeSnapshot snapshot = new()
+    {
+        Self = voter.Self,
+        Scope = voter.Configuration.Current.Scope,
+        State = ClusterState.Empty,
+        Report = new(),
+        LastTurnMs = voter.StartedMs,
+        Raft = new("follower", 0, 0, 0, "", 0, 0),
+    };
+
+    /// <summary>The node as of the last turn.</summary>
+    public NodeSnapshot Snapshot => snapshot;
+
+    /// <summary>Since when the node decides by the same rule, CLOCK_BOOTTIME milliseconds.</summary>
+    public long RuleSinceMs { get; private set; }
+
+    /// <summary>Logs a decision that is new, before what follows from it.</summary>
+    public void Tell(Decision decision, NodeView view, bool isInDoubt)
+    {
+        // Clocks that are set again and again are one trouble, not a line each.
+        if (isInDoubt && !wasInDoubt && !(view.NowMs - doubtToldMs < DoubtToldMs))
+        {
+            doubtToldMs = view.NowMs;
+            LogDoubt();
+        }
+        wasInDoubt = isInDoubt;
+        string refusal = (view.Server as ServerRefusing)?.Reason ?? "";
+        if (refusal != lastRefusal && refusal.Length > 0) LogRefused(refusal);
+        lastRefusal = refusal;
+        if (decision.Rule == lastRule) return;
+        (lastRule, RuleSinceMs) = (decision.Rule, view.NowMs);
+        LogDecision(decision.Reason, decision.Rule);
+    }
+
+    /// <summary>Makes the snapshot, after what was decided is done or begun.</summary>
+    public void Publish(NodeOutput output, NodeState known, Observation seen, ImmutableArray<SlotDuty> slotPlan, int serverVersion)
+    {
+        (NodeView view, Decision decided) = (output.View!, output.Decision!);
+        long now = view.NowMs;
+        RaftStatus figures = voter.Raft.GetStatus();
+        LeaseKeeper lease = known.Lease;
+        if (figures.Leader is not null) groupSeenMs = now;
+        snapshot = new()
+        {
+            Self = voter.Self,
+            Scope = voter.Configuration.Current.Scope,
+            State = view.State,
+            Report = view.Report,
+            Postgres = seen.Status,
+            Refusal = (seen.Server as ServerRefusing)?.Reason ?? "",
+            ServerVersion = serverVersion,
+            LeaseDeadlineMs = lease.Held?.FenceStartMs,
+            FailsafeIsActive = view.Promise is not null || lease.Held is { ByPromises: true } carried && carried.Permits(now),
+            Promise = view.Promise,
+            LeaseIsInDoubt = lease.IsInDoubt,
+            LeaseEpoch = lease.Held?.Epoch ?? default,
+            LastTurnMs = now,
+            DcsLastSeenUnixSeconds = figures.Leader is null ? snapshot.DcsLastSeenUnixSeconds : view.UnixNowMs / 1000,
+            GroupSilentMs = now - groupSeenMs,
+            ArchiveWaiting = seen.ArchiveWaiting,
+            Slots = slotPlan,
+            Vip = parts.Addresses.View(now),
+            CertificateTrouble = voter.Certificates.Trouble,
+            Site = SiteView.Of(view, seen.Status),
+            Rule = decided.Rule,
+            Reason = decided.Reason,
+            Progress = parts.Actions.Progress,
+            Raft = RaftViews.Of(figures),
+            IsRemoved = voter.Raft.IsRemoved,
+            Upstream = (view.Server as StandbyServer)?.Upstream,
+            Synchronous = SyncView.Of(known.Sync.Progress, now, view.UnixNowMs, seen.Status),
+            IsSilenced = PledgeRules.IsSilenced(view),
+            Log = voter.Backlog(),
+        };
+        if (view.Report.Role != lastRole)
+        {
+            LogRole(view.Report.Role);
+            lastRole = view.Report.Role;
+        }
+        if (seen.Status is not null && snapshot.Synchronous is { NotWaiting: var exempt } && !exempt.SequenceEqual(notWaitingTold))
+        {
+            if (!exempt.IsEmpty) LogNotWaiting(string.Join("; ", exempt));
+            notWaitingTold = exempt;
+        }
+    }
+
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message =
+            "The wall clock ran ahead: it was set, or this machine stood still with its clocks. The lease is proven anew; without a quorum PostgreSQL is "
+                + "stopped early")]
+    private partial void LogDoubt();
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Reason}")]
+    private partial void LogRefused(string reason);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Reason} [{Rule}]")]
+    private partial void LogDecision(string reason, string rule);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "synchronous_commit is off or local for {Who}: these commits wait for no standby, and may be lost "
+        + "with the primary whatever synchronous_mode says")]
+    private partial void LogNotWaiting(string who);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL's role is now {Role}")]
+    private partial void LogRole(PostgresRole role);
+}

@@ -1,0 +1,65 @@
+using System.Reflection;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Raft;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>What every node has, with PostgreSQL or without: its configuration, its place in the Raft group, and the mailbox of its loop.</summary>
+internal sealed class Voter : IDisposable
+{
+    private readonly CancellationTokenSource ending = new();
+
+    public Voter(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog)
+    {
+        (Configuration, Cluster, Raft, Loggers, Backlog) = (configuration, cluster, raft, loggers, backlog);
+        Self = configuration.Current.Name;
+        Address = RaftAddress.Format(raft.SelfEndPoint);
+        Ending = ending.Token;
+        Proposer = new(raft, loggers.CreateLogger<Proposer>());
+        Certificates = CertificateWatch.Of(configuration, raft, loggers);
+        string raftDirectory = configuration.Current.Raft.DataDirectory;
+        RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
+        cluster.Changed += Mailbox.Wake;
+        raft.LeadershipChanged += OnLeadershipChanged;
+    }
+
+    /// <summary>Version of the product.</summary>
+    public static string Version { get; } =
+        typeof(Voter).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "0";
+
+    public NodeName Self { get; }
+    /// <summary>host:port by which the group knows this voter.</summary>
+    public string Address { get; }
+    /// <summary>When this life of the agent began, CLOCK_BOOTTIME milliseconds.</summary>
+    public long StartedMs { get; } = BootClock.NowMs;
+    public ConfigurationStore Configuration { get; }
+    public ReplicatedCluster Cluster { get; }
+    public RaftNode Raft { get; }
+    public Proposer Proposer { get; }
+    public CertificateWatch Certificates { get; }
+    public DiskProbe RaftProbe { get; }
+    public Mailbox Mailbox { get; } = new();
+    public ILoggerFactory Loggers { get; }
+    /// <summary>Tells what the log's target has not taken yet.</summary>
+    public Func<LogBacklog> Backlog { get; }
+    /// <summary>Cancelled when the agent ends.</summary>
+    public CancellationToken Ending { get; }
+
+    /// <summary>Tells the loop, and all that works beside it, to end.</summary>
+    public Task EndAsync() => ending.CancelAsync();
+
+    public void Dispose()
+    {
+        Cluster.Changed -= Mailbox.Wake;
+        Raft.LeadershipChanged -= OnLeadershipChanged;
+        RaftProbe.Dispose();
+    }
+
+    private void OnLeadershipChanged(LeadershipChange change) => Mailbox.Wake();
+}

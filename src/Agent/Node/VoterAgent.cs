@@ -1,0 +1,151 @@
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Raft;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>What data nodes and witnesses answer alike: proposals, reads, and the members of the Raft group.</summary>
+public abstract partial class VoterAgent
+{
+    /// <summary>For how long an agent that ends waits for each of its parts.</summary>
+    private protected static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
+    private const long LongestStuckMs = 10_000, StuckLookMs = 1_000;
+    private readonly RaftOperations operations;
+    private readonly ILogger logger;
+
+    private protected VoterAgent(Voter voter, ILogger logger)
+    {
+        Voter = voter;
+        this.logger = logger;
+        operations = new(voter.Raft, voter.Cluster, voter.Proposer);
+    }
+
+    private protected Voter Voter { get; }
+
+    /// <summary>The certificates that this node shows.</summary>
+    public CertificateWatch Certificates => Voter.Certificates;
+
+    /// <inheritdoc cref="INode.Committed"/>
+    public event Action<TimeSpan>? Committed
+    {
+        add => Voter.Proposer.Committed += value;
+        remove => Voter.Proposer.Committed -= value;
+    }
+
+    /// <inheritdoc cref="INode.NowMs"/>
+    public long NowMs => BootClock.NowMs;
+
+    /// <inheritdoc cref="INode.RaftMembers"/>
+    public IReadOnlyList<RaftMemberView> RaftMembers => RaftViews.Members(Voter.Raft.GetStatus(), Voter.Cluster.Current.State);
+
+    /// <inheritdoc cref="INode.RaftIdentity"/>
+    public RaftIdentity RaftIdentity => RaftViews.Identity(Voter.Raft, Voter.Configuration.Current);
+
+    /// <inheritdoc cref="INode.NodeKey"/>
+    public NodeKey? NodeKey => Voter.Raft.NodeKey;
+
+    /// <inheritdoc cref="INode.ProposeAsync"/>
+    public Task<Outcome> ProposeAsync(Command command, Requester? by, TimeSpan timeout, CancellationToken cancellation) =>
+        Voter.Proposer.ProposeAsync(Voter.Proposer.NextId(), command, by, timeout, cancellation);
+
+    /// <inheritdoc cref="INode.ReadAsync"/>
+    public Task<ClusterState> ReadAsync(TimeSpan timeout, CancellationToken cancellation) => operations.ReadAsync(timeout, cancellation);
+
+    /// <inheritdoc cref="INode.WaitForAsync"/>
+    public Task<ClusterState?> WaitForAsync(Func<ClusterState, bool> condition, TimeSpan timeout, CancellationToken cancellation) =>
+        Voter.Cluster.WaitForAsync(condition, timeout, cancellation);
+
+    /// <inheritdoc cref="INode.AddRaftMemberAsync"/>
+    public Task<OperationResult> AddRaftMemberAsync(string address, CancellationToken cancellation) => operations.AddAsync(address, cancellation);
+
+    /// <inheritdoc cref="INode.AdmitAsync"/>
+    public Task<Admission?> AdmitAsync(Applicant applicant, CancellationToken cancellation) =>
+        operations.AdmitAsync(Voter.Configuration.Current.Scope, applicant, cancellation);
+
+    /// <inheritdoc cref="INode.RemoveRaftMemberAsync"/>
+    public Task<OperationResult> RemoveRaftMemberAsync(string nameOrAddress, bool isStopped, CancellationToken cancellation) =>
+        operations.RemoveAsync(nameOrAddress, isStopped, cancellation);
+
+    /// <inheritdoc cref="INode.TransferRaftLeadershipAsync"/>
+    public Task<OperationResult> TransferRaftLeadershipAsync(string nameOrAddress, CancellationToken cancellation) =>
+        operations.TransferAsync(nameOrAddress, cancellation);
+
+    /// <summary>Reads certificates and configuration files again; with any problem the configuration in force stays.</summary>
+    private protected OperationResult ReloadFiles(Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>>? check = null)
+    {
+        if (Voter.Raft.ReloadCertificates() is { } unusable) return new(false, $"the configuration is left as it is: {unusable}");
+        ConfigurationResult read = Voter.Configuration.Reload(check);
+        return read.Configuration is null
+            ? new(false, $"the configuration is left as it is: {string.Join("; ", read.Problems)}")
+            : new(true, "reload scheduled");
+    }
+
+    /// <summary>Has a driver take turns until one of its own ends, or the log or a turn fails; returns the exit code. Nothing is told to end yet.</summary>
+    /// <param name="driver">The driver.</param>
+    /// <param name="ended">The exit code of an end that was decided, or asked for.</param>
+    /// <param name="needed">Work without which turns are of no use.</param>
+    /// <returns>The exit code, null for a failure; and what ends after <see cref="Node.Voter.EndAsync"/>.</returns>
+    private protected async Task<(int? Code, Task Work)> DriveAsync(IDriver driver, Task<int> ended, params Task[] needed)
+    {
+        var loop = new TurnLoop(driver, Voter.Mailbox, logger);
+        Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(Voter.Ending);
+        _ = WatchTurnsAsync(loop);
+        Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
+        if (first == ended) return (await ended, work);
+        LogBroken(first.Exception?.InnerException?.Message ?? "the HA loop or the observation of PostgreSQL ended");
+        return (null, work);
+    }
+
+    /// <summary>Tells everything to end, and waits for a while: a look at a disk that hangs does not come to its end, and the agent must.</summary>
+    private protected async Task EndAsync(Task work)
+    {
+        await Voter.EndAsync();
+        await work.WaitAsync(EndLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>A node acts only on a state that was current once since it started: until then only deadlines count.</summary>
+    private async Task CatchUpAsync()
+    {
+        if (!await operations.CatchUpAsync(Voter.Ending)) return;
+        Voter.Cluster.HasCaughtUp();
+        Voter.Mailbox.Wake();
+    }
+
+    /// <summary>
+    /// Leases and elections are ended by the turns of the Raft leader alone. One that takes none, because they fail or hang, or the first look at PostgreSQL
+    /// does, would keep the others from a failover. Beside the turns: one that hangs could not say so.
+    /// </summary>
+    private async Task WatchTurnsAsync(TurnLoop loop)
+    {
+        while (!Voter.Ending.IsCancellationRequested)
+        {
+            long leftMs = LongestStuckMs - (BootClock.NowMs - loop.StuckSinceMs ?? 0);
+            if (leftMs < 0 && Voter.Raft.IsLeader)
+            {
+                LeaveGroupToAnother();
+                leftMs = LongestStuckMs;
+            }
+            await Task.Delay(TimeSpan.FromMilliseconds(Math.Max(leftMs, StuckLookMs)), Voter.Ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private void LeaveGroupToAnother()
+    {
+        var heard = Voter.Raft.GetStatus().Members.Where(static voter => !voter.IsSelf && voter.LastHeard is not null);
+        if (heard.MinBy(static voter => voter.LastHeard) is not { } next) return;
+        LogIdleLeader(RaftAddress.Format(next.EndPoint));
+        _ = Voter.Raft.TransferAsync(next.EndPoint, EndLimit, Voter.Ending);
+    }
+
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message = "The HA loop of this node stands still, which would hold up every failover: {Voter} is to lead the Raft group. "
+            + "Look for a disk that hangs here, and for errors above")]
+    private partial void LogIdleLeader(string voter);
+
+    [LoggerMessage(Level = LogLevel.Critical, Message = "The agent cannot go on: {Reason}")]
+    private protected partial void LogBroken(string reason);
+}

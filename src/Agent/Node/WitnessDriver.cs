@@ -1,0 +1,113 @@
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Failsafe;
+using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.StateMachine;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>The driver of the core on a voter without PostgreSQL: it looks at the log and its disk, and proposes.</summary>
+internal sealed partial class WitnessDriver : IDriver
+{
+    private static readonly TimeSpan ProposalTimeout = TimeSpan.FromSeconds(3);
+    private readonly Voter voter;
+    private readonly ILogger log;
+    private readonly NodeCore core;
+    private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long lastSeenUnixSeconds;
+    private long groupSeenMs = BootClock.NowMs;
+    private volatile NodeSnapshot snapshot;
+
+    public WitnessDriver(Voter voter)
+    {
+        this.voter = voter;
+        log = voter.Loggers.CreateLogger<WitnessAgent>();
+        core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty);
+        Promises = new(voter.Self, voter.Cluster, voter.Configuration.Current.Raft.DataDirectory, static () => false);
+        snapshot = MakeSnapshot();
+    }
+
+    public PromiseKeeper Promises { get; }
+
+    /// <summary>The node as of the last turn.</summary>
+    public NodeSnapshot Snapshot => snapshot;
+
+    /// <summary>The exit code, when the witness is to end.</summary>
+    public Task<int> Ended => ended.Task;
+
+    /// <summary>A witness has nothing to stop or to give away first.</summary>
+    public void End() => ended.TrySetResult(0);
+
+    public void Interrupted() => core.Step(new Interrupted());
+
+    public long? Turn()
+    {
+        long now = BootClock.NowMs;
+        if (voter.Raft.LeaderEndPoint is not null) (lastSeenUnixSeconds, groupSeenMs) = (DateTimeOffset.UtcNow.ToUnixTimeSeconds(), now);
+        voter.Certificates.Look();
+        NodeOutput output = core.Step(Look(voter.Cluster.Current, now));
+        if (output.Effects.Any(static effect => effect is EndAgent))
+        {
+            if (!ended.Task.IsCompleted) LogEnding(output.Decision!.Reason, output.Decision.Rule);
+            ended.TrySetResult(1);
+            return output.WakeAtMs;
+        }
+        if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
+        foreach (Proposal proposal in output.Proposals) voter.Proposer.Post(proposal, ProposalTimeout, voter.Mailbox.Wake);
+        snapshot = MakeSnapshot();
+        return output.WakeAtMs;
+    }
+
+    private Observed Look(AppliedCluster applied, long now)
+    {
+        NodeConfiguration node = voter.Configuration.Current;
+        return new()
+        {
+            World = new()
+            {
+                Self = node.Name,
+                Kind = PeerKind.Witness,
+                RaftAddress = voter.Address,
+                NowMs = now,
+                UnixNowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+                State = applied.State,
+                StateIsCurrent = applied.IsCurrent,
+                Promise = Promises.Current(applied.State, now),
+                Data = new NoData(),
+                Server = new ServerStopped(),
+                MayBeWritable = false,
+                Traits = new(),
+                Report = new(),
+            },
+            Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness),
+            Clock = applied.Clock,
+            LeadsGroup = voter.Raft.IsLeader,
+            StartedMs = voter.StartedMs,
+            LookedMs = now,
+            RaftProbe = voter.RaftProbe.Latest,
+            UnderWay = voter.Proposer.UnderWay,
+        };
+    }
+
+    private NodeSnapshot MakeSnapshot() => new()
+    {
+        Self = voter.Self,
+        Scope = voter.Configuration.Current.Scope,
+        State = voter.Cluster.Current.State,
+        Report = new() { ApiUrl = $"{voter.Configuration.Current.RestApi.Url}/patroni", AgentVersion = Voter.Version, Note = voter.Certificates.Trouble },
+        CertificateTrouble = voter.Certificates.Trouble,
+        LastTurnMs = BootClock.NowMs,
+        DcsLastSeenUnixSeconds = lastSeenUnixSeconds,
+        GroupSilentMs = BootClock.NowMs - groupSeenMs,
+        Raft = RaftViews.Of(voter.Raft.GetStatus()),
+        IsWitness = true,
+        FailsafeIsActive = Promises.Current(voter.Cluster.Current.State, BootClock.NowMs) is not null,
+        Promise = Promises.Current(voter.Cluster.Current.State, BootClock.NowMs),
+        Log = voter.Backlog(),
+    };
+
+    [LoggerMessage(Level = LogLevel.Critical, Message = "The witness ends: {Reason} [{Rule}]")]
+    private partial void LogEnding(string reason, string rule);
+}
