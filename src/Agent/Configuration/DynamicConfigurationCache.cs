@@ -55,7 +55,7 @@ public static class DynamicConfigurationCache
             }))
             {
                 stream.Write(Encoding.UTF8.GetBytes(json));
-                stream.Flush(flushToDisk: true);
+                DurableFile.Flush(stream);
             }
 
             File.Move(temporary, path, overwrite: true);

@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -10,7 +11,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed class DiskProbe : IDisposable
 {
     /// <summary>Name of the file in every probed directory.</summary>
-    public const string FileName = Postgres.Directories.AttachedDirectories.ProbeName;
+    public const string FileName = AttachedDirectories.ProbeName;
 
     // ENFILE and EMFILE say nothing of the disk.
     private const int TooManyOpen = 23, TooManyHere = 24;
@@ -69,11 +70,9 @@ public sealed class DiskProbe : IDisposable
                 // Before the write: one that fails for want of space is a full disk, not a broken one.
                 long here = new DriveInfo(directory).AvailableFreeSpace;
                 free = free < 0 ? here : Math.Min(free, here);
-                using (FileStream file = new(Path.Combine(directory, FileName), Options))
-                {
-                    RandomAccess.Write(file.SafeFileHandle, Content, 0);
-                    RandomAccess.FlushToDisk(file.SafeFileHandle);
-                }
+                using FileStream file = new(Path.Combine(directory, FileName), Options);
+                file.Write(Content);
+                DurableFile.FlushData(file.SafeFileHandle, file.Name);
             }
             catch (DirectoryNotFoundException)
             {

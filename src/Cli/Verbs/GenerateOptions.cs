@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
@@ -162,7 +163,7 @@ internal sealed class GenerateOptions
                 new FileStreamOptions
                 { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite });
             stream.Write(System.Text.Encoding.UTF8.GetBytes(text));
-            stream.Flush(flushToDisk: true);
+            DurableFile.Flush(stream);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

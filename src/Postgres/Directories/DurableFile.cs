@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
+using Microsoft.Win32.SafeHandles;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Directories;
@@ -7,6 +8,9 @@ namespace Patroni.Raft.Postgres.Directories;
 /// <summary>Small files whose presence or content must survive a crash at any moment.</summary>
 public static class DurableFile
 {
+    // EINVAL and EOPNOTSUPP: a pipe, a terminal, or a file system that has nothing to flush (fsync(2)).
+    private const int NoDisk = 22, NotSupported = 95;
+
     // What this process made durable.
     private static readonly ConcurrentDictionary<string, string> Written = new(StringComparer.Ordinal);
 
@@ -33,10 +37,35 @@ public static class DurableFile
         }))
         {
             stream.Write(content);
-            stream.Flush(flushToDisk: true);
+            Flush(stream);
         }
         File.Move(temporary, path, overwrite: true);
         FsyncDirectory(Path.GetDirectoryName(path)!);
+    }
+
+    /// <summary>
+    /// Puts a file on disk, with its size and mode. The runtime's own call says nothing when fsync fails (findings/flush-says-nothing.sh), and that is where a
+    /// failing disk, a full one that allocates late, and a quota over NFS say it.
+    /// </summary>
+    /// <exception cref="IOException">It may not be on disk; the message names the path.</exception>
+    public static void Flush(FileStream stream)
+    {
+        stream.Flush();
+        Sync(Libc.Fsync, stream.SafeFileHandle, stream.Name);
+    }
+
+    /// <summary>The same for what is overwritten in place again and again: without its times, which would make the file system commit its journal.</summary>
+    /// <exception cref="IOException">It may not be on disk; the message names the path.</exception>
+    public static void FlushData(SafeFileHandle file, string path) => Sync(Libc.Fdatasync, file, path);
+
+    private static void Sync(Func<SafeFileHandle, int> call, SafeFileHandle file, string path)
+    {
+        while (call(file) != 0)
+        {
+            int error = Libc.LastError;
+            if (error is NoDisk or NotSupported) return;
+            if (error != Libc.EINTR) throw new IOException($"Cannot fsync {path}: {Libc.Describe(error)}", error);
+        }
     }
 
     /// <summary>

@@ -49,7 +49,7 @@ public static unsafe class OwnerFile
         block.AsSpan().Fill((byte)'\n');
         Encoding.UTF8.GetBytes(Format(beat), block);
         RandomAccess.Write(file, block, 0);
-        RandomAccess.FlushToDisk(file);
+        DurableFile.FlushData(file, path);
     }
 
     /// <summary>The sign in a data directory; null when there is none, or none that can be read. One that is being written is read again.</summary>

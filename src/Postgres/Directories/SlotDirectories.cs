@@ -34,7 +34,7 @@ public static class SlotDirectories
                 new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = mode & ~Executable }))
             {
                 file.Write(slot.State);
-                file.Flush(flushToDisk: true);
+                DurableFile.Flush(file);
             }
             DurableFile.FsyncDirectory(unfinished);
             Remove(settings, proof, slot.Name);
