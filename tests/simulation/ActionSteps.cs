@@ -19,6 +19,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         StartStandbyAction start => Start(false, start.Upstream, start.Mark),
         PromoteAction promote => Promote(promote.Epoch),
         FollowAction follow => Follow(follow.Upstream, follow.Mark),
+        ReconfigureAction change => Reconfigure(change),
         StopAction stop => Stop(stop.ForHandover),
         RestartAction restart => Restart(restart),
         RewindAction rewind when rewind.Leader == RemotePrimary.Name => RewindToRemote(rewind.Mark),
@@ -148,6 +149,17 @@ internal sealed class ActionSteps(World world, SimNode node)
         }
         if (Pg.State != Processes.Standby || Pg.IsHung || world.StepFails()) Fail("PostgreSQL does not answer");
         else Pg.Upstream = upstream;
+    }
+
+    private IEnumerable<int> Reconfigure(ReconfigureAction change)
+    {
+        yield return Ms(5, 80);
+        if (world.StepFails())
+        {
+            node.Core.Step(new ConfigUnwritten(node.LocalMs));
+            Fail("postgresql.conf cannot be written");
+        }
+        else if (change.AsStandby && Pg.State == Processes.Standby) Pg.Upstream = change.Upstream;
     }
 
     private IEnumerable<int> Stop(bool forHandover)

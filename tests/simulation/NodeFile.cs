@@ -6,6 +6,7 @@ namespace Patroni.Raft.Simulation;
 internal sealed class NodeFile
 {
     private readonly SimNode node;
+    private long number;
 
     public NodeFile(World world, SimNode node)
     {
@@ -32,8 +33,30 @@ internal sealed class NodeFile
         if (!node.AgentUp) return;
         node.WhenAwake(() =>
         {
-            node.Core.Step(new Reconfigured());
+            number++;
+            node.Core.Step(new ConfigStale());
             node.Wake();
         });
     }
+
+    /// <summary>Shows the core which configuration there is; what is to be done to a running PostgreSQL about it, or null.</summary>
+    public ReconfigureAction? Show(bool isBusy)
+    {
+        PgModel pg = node.Pg;
+        ServerView server = pg.Server(0);
+        var read = new ConfigRead(node.State, number, server, pg.Data(), node.LocalMs)
+        {
+            IsBusy = isBusy,
+            Sender = server is StandbyServer { Upstream: { } from } ? new(from.Value, 5432) : null,
+        };
+        return node.Core.Step(read).Configuration is { Step: ConfigurationStep.Files } order ? new(order.Upstream, server is StandbyServer) : null;
+    }
+}
+
+/// <summary>PostgreSQL's files are written anew, and it is told. No decision orders that: the core answers so to <see cref="ConfigRead"/>.</summary>
+/// <param name="Upstream">Whom the files of a standby name.</param>
+/// <param name="AsStandby">Whether it answered as a standby; else the files keep what they say of its role.</param>
+internal sealed record ReconfigureAction(NodeName? Upstream, bool AsStandby) : NodeAction
+{
+    public override ActionKind Kind => ActionKind.Follow;
 }

@@ -127,6 +127,7 @@ internal sealed class SimNode : SimHost
     private void Turn()
     {
         Hypervisor.ClocksAreRead();
+        if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, NodeDecisions.ContextOf(State));
         Observed seen = Look(LocalMs);
         Core = Broken.Forget(Core);
         NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));

@@ -24,7 +24,6 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
     {
         Observed seen => Decide(seen, See(seen)),
         Ended ended => Keep(state.After(ended.Result)),
-        Reconfigured => Keep(state.Anew()),
         ConfigRead read => Configure(read),
         ConfigStale => Keep(state with { Configuration = state.Configuration.Again() }),
         ConfigUnwritten failed => Keep(state with { Configuration = state.Configuration.Failed(failed.NowMs) }),
@@ -158,7 +157,9 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
     }
 
     /// <summary>The member that the standby follows: the one it was pointed to, or the one that PostgreSQL names.</summary>
-    private NodeName? UpstreamOf(ClusterState cluster, SenderAddress? sender)
+    /// <param name="cluster">The replicated state.</param>
+    /// <param name="sender">Where its WAL receiver connects to; null when that is not known.</param>
+    public NodeName? UpstreamOf(ClusterState cluster, SenderAddress? sender)
     {
         if (state.Upstream is { } pointed) return pointed.Name;
         if (sender is null) return null;

@@ -57,12 +57,6 @@ public sealed record Interrupted : NodeInput;
 public sealed record Ended(ActionResult Result) : NodeInput;
 
 /// <summary>
-/// What the driver does from now on it does under another configuration, the cluster's or the node's own: that it failed before says nothing of the next
-/// attempt.
-/// </summary>
-public sealed record Reconfigured : NodeInput;
-
-/// <summary>
 /// The configuration that there is, shown before each look at the world once the state is current. The answer is <see cref="NodeOutput.Configuration"/>.
 /// </summary>
 /// <param name="State">The applied state.</param>

@@ -104,11 +104,42 @@ public sealed class NodeCoreTests
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), true, true, new(1_000));
         NodeOutput Turn(long now) => core.Step(Look(now, new ServerStopped(), view => view with { State = led, Data = data }));
         static bool Starts(NodeOutput output) => output.Effects.OfType<RunAction>().Any(static run => run.Action is StartStandbyAction);
+        TakeConfiguration? Read(long file) => core.Step(new ConfigRead(led, file, new ServerStopped(), data, 5_000)).Configuration;
+        Assert.NotNull(Read(0));
         Assert.True(Starts(Turn(5_000)));
         core.Step(new Ended(new(ActionKind.StartStandby, false, "it does not", 5_100, NodeDecisions.ContextOf(led))));
         Assert.False(Starts(Turn(5_200)));
-        core.Step(new Reconfigured());
+        // The same configuration once more is no other.
+        core.Step(new ConfigStale());
+        Assert.NotNull(Read(0));
+        Assert.False(Starts(Turn(5_250)));
+        core.Step(new ConfigStale());
+        Assert.NotNull(Read(1));
         Assert.True(Starts(Turn(5_300)));
+    }
+
+    [Fact]
+    public void A_configuration_is_taken_once_when_nothing_runs_and_again_a_while_after_it_could_not_be_written()
+    {
+        Prove(5_000);
+        core.Step(Look(5_100));
+        ConfigurationStep? Read(long now, bool isBusy = false) =>
+            core.Step(new ConfigRead(cluster.State, 0, Writing, Look(now).World.Data, now) { IsBusy = isBusy }).Configuration?.Step;
+        Assert.Null(Read(5_200, isBusy: true));
+        Assert.Equal(ConfigurationStep.Files, Read(5_200));
+        Assert.Null(Read(5_300));
+        core.Step(new ConfigUnwritten(5_400));
+        Assert.Null(Read(5_399 + ConfigurationWatch.RetryMs));
+        Assert.Equal(ConfigurationStep.Files, Read(5_400 + ConfigurationWatch.RetryMs));
+        cluster.Accept(new PatchConfig("""{"loop_wait":2}""", 0));
+        Assert.Equal(ConfigurationStep.Files, Read(11_000));
+    }
+
+    [Fact]
+    public void Before_there_is_a_cluster_a_file_is_taken_each_time_that_it_was_read_anew()
+    {
+        ConfigurationStep? Read(long file) => core.Step(new ConfigRead(ClusterState.Empty, file, new ServerStopped(), new NoData(), 0)).Configuration?.Step;
+        Assert.Equal([null, ConfigurationStep.File, null, ConfigurationStep.File], [Read(0), Read(1), Read(1), Read(2)]);
     }
 
     [Fact]
