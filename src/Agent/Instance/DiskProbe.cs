@@ -24,7 +24,7 @@ public sealed class DiskProbe : IDisposable
 
     /// <summary>Starts probing.</summary>
     /// <param name="directories">Asked before every probe; none means that there is nothing to probe now.</param>
-    /// <param name="ended">Called after every probe.</param>
+    /// <param name="ended">Called after every probe that is not plain (<see cref="DiskProbeResult.IsPlain"/>).</param>
     public DiskProbe(Func<IReadOnlyList<string>> directories, Action ended)
     {
         this.directories = directories;
@@ -56,7 +56,7 @@ public sealed class DiskProbe : IDisposable
                 // It was not asked, and what it said last stands.
                 latest = before;
             }
-            ended();
+            if (!latest.IsPlain) ended();
         }
     }
 

@@ -10,6 +10,8 @@ namespace Patroni.Raft.Raft;
 public sealed partial class RaftNode
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(250);
+    /// <summary>While a leader is known, the library tells of every change; what is left to look for is a write that does not end.</summary>
+    private static readonly TimeSpan SettledLookInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RemovalCheckInterval = TimeSpan.FromSeconds(1);
     private readonly SemaphoreSlim wake = new(0, int.MaxValue);
     private volatile LeadershipChange leadership = new(false, null, 0);
@@ -31,13 +33,14 @@ public sealed partial class RaftNode
     /// </summary>
     private void WakeUnlessSettled()
     {
-        var noted = leadership;
-        var isSettled = noted.Leader is { } leader && (noted.IsLeader || !leader.Equals(SelfEndPoint)) && noted.Term == Term && meta.Identity.IsKnown;
-        if (!isSettled)
+        if (!IsSettled)
         {
             Wake();
         }
     }
+
+    private bool IsSettled
+        => leadership is { Leader: { } leader } noted && noted.IsLeader == leader.Equals(SelfEndPoint) && noted.Term == Term && meta.Identity.IsKnown;
 
     private async Task MonitorAsync()
     {
@@ -51,6 +54,7 @@ public sealed partial class RaftNode
         var hasBelonged = !options.Join;
         while (!token.IsCancellationRequested && cluster is { } current)
         {
+            var wasLed = leadership.Leader is not null;
             Look(current);
             if (leadership.IsLeader && !meta.Identity.IsKnown)
             {
@@ -58,8 +62,9 @@ public sealed partial class RaftNode
             }
 
             var now = Environment.TickCount64;
-            leaderless = leadership.Leader is null ? leaderless + TimeSpan.FromMilliseconds(now - since) : TimeSpan.Zero;
-            silent = leadership.Leader is null ? silent + TimeSpan.FromMilliseconds(now - since) : TimeSpan.Zero;
+            var passed = TimeSpan.FromMilliseconds(wasLed ? Math.Min(now - since, LookInterval.TotalMilliseconds) : now - since);
+            leaderless = leadership.Leader is null ? leaderless + passed : TimeSpan.Zero;
+            silent = leadership.Leader is null ? silent + passed : TimeSpan.Zero;
             since = now;
             // After the first election that came to nothing: whoever is removed must send its readers away before a ttl is over.
             hasBelonged = hasBelonged || store!.Configuration.Members.Members.Contains(SelfEndPoint);
@@ -83,7 +88,7 @@ public sealed partial class RaftNode
                     continue;
                 }
 
-                await wake.WaitAsync(LookInterval, token);
+                await wake.WaitAsync(IsSettled && store!.WritingFor < LookInterval ? SettledLookInterval : LookInterval, token);
             }
             catch (OperationCanceledException)
             {

@@ -26,6 +26,9 @@ public sealed record DiskProbeResult(long BeganMs, long? EndedMs, long FreeBytes
     /// <summary>Whether it takes so long that it must be watched closely.</summary>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     public bool IsLate(long nowMs) => EndedMs is null && nowMs - BeganMs >= 2 * DiskHealth.SecondLookMs;
+
+    /// <summary>Whether it ended soon and well, with room to spare: nothing follows from it that could not wait for the next turn.</summary>
+    public bool IsPlain => EndedMs - BeganMs < DiskHealth.SecondLookMs && Error.Length == 0 && FreeBytes >= 2 * DiskHealth.DataBytes;
 }
 
 /// <summary>
