@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Text.Json.Nodes;
 using Npgsql;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
@@ -67,7 +66,7 @@ public sealed class AddressTests(FaultCluster shared)
     private static async Task SwitchOverAsync(ChaosCluster cluster, ChaosNode from, Report report)
     {
         await cluster.WholeAsync();
-        ApiAnswer answer = await Rest.SendAsync(HttpMethod.Post, from.ApiUrl + "/switchover", new JsonObject { ["leader"] = from.Name }, seconds: 60);
+        ApiAnswer answer = await from.AskForSwitchoverAsync(null, seconds: 60);
         report.Say($"          switchover from {from.Name}: {answer.Status} {answer.Body}");
     }
 
@@ -80,7 +79,7 @@ public sealed class AddressTests(FaultCluster shared)
             {
                 try
                 {
-                    var at = new NpgsqlConnectionStringBuilder(cluster.Nodes[0].ConnectionString)
+                    var at = new NpgsqlConnectionStringBuilder(cluster.Nodes[0].ConnectionString())
                     { Host = address.Split('/')[0], Timeout = 2, CommandTimeout = 5 };
                     await using var connection = new NpgsqlConnection(at.ConnectionString);
                     await connection.OpenAsync();

@@ -29,7 +29,7 @@ public sealed class DiskCluster : IAsyncLifetime
                 cluster = new(new() { Ttl = 12, LoopWait = 2, RetryTimeout = 4, Synchronous = true, WalLevel = "logical" });
                 await cluster.FormAsync();
             }
-            await cluster.ExplainAsync(async () =>
+            await cluster.RunAsync(async () =>
             {
                 await cluster.WholeAsync();
                 await scenario(cluster);
@@ -116,7 +116,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         await consumers.HaveEverythingAsync();
         Assert.Equal(epoch, await primary.EpochAsync());
         primary.DataDisk.Free();
-        replica.StartAgent();
+        replica.Start();
         await Wait.UntilAsync("a reinitialization",
             async () =>
                 (await Rest.SendAsync(HttpMethod.Post, replica.ApiUrl + "/reinitialize",
@@ -138,14 +138,14 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
     [Fact]
     public Task A_hung_raft_disk_of_the_raft_leader_does_not_hold_up_the_group() => shared.RunAsync(async cluster =>
     {
-        ChaosNode old = await Wait.ForAsync("a Raft leader", cluster.FindRaftLeaderAsync);
+        ChaosNode old = await cluster.RaftLeaderAsync();
         using (Hang(Path.Combine(old.RaftDirectory, DiskProbe.FileName)))
         {
             await Wait.UntilAsync($"the agent of {old.Name} to end", () => !old.AgentRuns);
             await Wait.UntilAsync("another Raft leader", async () => await cluster.FindRaftLeaderAsync() is { } other && other != old);
             await cluster.PrimaryAsync();
         }
-        old.StartAgent();
+        old.Start();
         await HealthyAsync(cluster, old);
     });
 
@@ -156,7 +156,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         old.RaftDisk.Fill();
         await cluster.OtherPrimaryAsync(old);
         old.RaftDisk.Free();
-        old.StartAgent();
+        old.Start();
         await HealthyAsync(cluster, old);
     });
 
@@ -166,7 +166,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
 
     private static Task HealthyAsync(ChaosCluster cluster, ChaosNode node) => Wait.UntilAsync($"{node.Name} to be well again", async () =>
     {
-        node.StartAgent();
+        node.Start();
         return await node.GetAsync("/patroni") is { Json: { } status } && status["raft"]?["disk_trouble"] is null && await cluster.IsWholeAsync();
     });
 

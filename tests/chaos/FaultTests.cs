@@ -28,7 +28,7 @@ public sealed class FaultCluster : IAsyncLifetime
                 cluster = new(new() { Ttl = Ttl.TotalSeconds, LoopWait = 0.8, RetryTimeout = 1.2 });
                 await cluster.FormAsync();
             }
-            await cluster.ExplainAsync(async () =>
+            await cluster.RunAsync(async () =>
             {
                 await cluster.WholeAsync();
                 await using Workload workload = await Workload.StartAsync(cluster, 1);

@@ -45,7 +45,7 @@ public sealed class SitesTests
     {
         foreach (SiteRound round in rounds) report.Say($"  {round}");
         await using var sites = new TwoSites(options, hasSlots: seed % 2 == 1, report.Say);
-        await sites.Writer.ExplainAsync(() => sites.Follower.ExplainAsync(async () =>
+        await sites.Writer.RunAsync(() => sites.Follower.RunAsync(async () =>
         {
             await sites.FormAsync();
             await using Workload workload = await Workload.StartAsync(seed, [.. sites.Both]);

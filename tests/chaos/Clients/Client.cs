@@ -22,7 +22,7 @@ internal sealed class Client(ChaosNode node) : IAsyncDisposable
         {
             if (connection is null)
             {
-                connection = new(node.ConnectionString);
+                connection = new(node.ConnectionString());
                 connection.Notice += (_, notice) => warned |= notice.Notice.InvariantSeverity == "WARNING";
                 await connection.OpenAsync();
             }

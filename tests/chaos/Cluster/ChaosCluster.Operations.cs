@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 
 namespace Patroni.Raft.ChaosTests.Cluster;
@@ -6,36 +5,8 @@ namespace Patroni.Raft.ChaosTests.Cluster;
 /// <summary>What operators do to a cluster: its dynamic configuration, its members.</summary>
 internal sealed partial class ChaosCluster
 {
-    private readonly HashSet<ChaosNode> joined = [];
-
-    /// <summary>The configuration of a node; one that left the group and joins it again has a file of its own.</summary>
-    public string FileOf(ChaosNode node)
-    {
-        lock (joined) return joined.Contains(node) ? Path.Combine(Root, node.Name + ".json") : File;
-    }
-
-    private void WriteFiles()
-    {
-        JsonObject document = Template();
-        foreach (ChaosNode node in Nodes) document["nodes"]![node.Name] = node.Section();
-        System.IO.File.WriteAllText(File, document.ToJsonString());
-        foreach (ChaosNode node in Nodes)
-        {
-            JsonObject own = (JsonObject)document.DeepClone();
-            own["nodes"]![node.Name]!["raft"]!["join"] = new JsonArray(
-                [.. Nodes.Where(other => other != node).Select(other => JsonValue.Create(other.ApiUrl))]);
-            own["nodes"]![node.Name]!["raft"]!["join_policy"] = "ask";
-            System.IO.File.WriteAllText(Path.Combine(Root, node.Name + ".json"), own.ToJsonString());
-        }
-    }
-
     /// <summary>Changes the dynamic configuration at any node that can; false when none can.</summary>
-    public async Task<bool> PatchAsync(string patch)
-    {
-        foreach (ChaosNode node in Nodes)
-            if ((await Rest.SendAsync(HttpMethod.Patch, node.ApiUrl + "/config", JsonNode.Parse(patch), seconds: 5)).Status == 200) return true;
-        return false;
-    }
+    public async Task<bool> PatchAsync(string patch) => (await PatchConfigOnceAsync(JsonNode.Parse(patch)!, seconds: 5)).Status == 200;
 
     /// <summary>Whether the configuration that a node knows has failsafe mode; null when no node answers.</summary>
     public async Task<bool?> IsFailsafeAsync()
@@ -48,41 +19,42 @@ internal sealed partial class ChaosCluster
     /// <summary>The names or addresses of the voters, as a node that is not the given one tells; empty when none does.</summary>
     public async Task<IReadOnlyList<string>> VotersAsync(ChaosNode but)
     {
-        ProductResult result = await CommandAsync(but, "raft", "members", "-f", "json");
+        ProductResult result = await CommandWithoutAsync(but, "raft", "members", "-f", "json");
         if (result.ExitCode != 0) return [];
         return JsonNode.Parse(result.Output)?["members"] is JsonArray members ? [.. members.Select(member => member!.ToJsonString())] : [];
     }
 
     /// <summary>Takes a node out of the group, asking the others; again and again while they cannot.</summary>
     public Task RemoveAsync(ChaosNode node) =>
-        ChangeAsync(node, $"{node.Name} to be removed from the group", voters => !voters.Any(voter => voter.Contains(RaftAddress(node))), "remove",
-            RaftAddress(node));
+        ChangeAsync(node, $"{node.Name} to be removed from the group", voters => !voters.Any(voter => voter.Contains(node.RaftAddress)), "remove");
 
-    /// <summary>From now on the node joins a group that exists. What it knew of the group is gone.</summary>
+    /// <summary>From now on the node joins a group that exists, with a file of its own. What it knew of the group is gone.</summary>
     public void Forget(ChaosNode node)
     {
         if (Directory.Exists(node.RaftDirectory)) Directory.Delete(node.RaftDirectory, recursive: true);
-        lock (joined) joined.Add(node);
+        JsonNode own = Document.DeepClone();
+        own["nodes"]![node.Name] = node.Section(Nodes.Where(other => other != node).Select(static other => other.ApiUrl));
+        string file = Path.Combine(Root, node.Name + ".json");
+        System.IO.File.WriteAllText(file, own.ToJsonString());
+        node.ClusterFile = file;
     }
 
     public Task AddAsync(ChaosNode node) =>
-        ChangeAsync(node, $"{node.Name} to be added to the group", voters => voters.Any(voter => voter.Contains(RaftAddress(node))), "add", RaftAddress(node));
+        ChangeAsync(node, $"{node.Name} to be added to the group", voters => voters.Any(voter => voter.Contains(node.RaftAddress)), "add");
 
-    private static string RaftAddress(ChaosNode node) => $"{node.Address}:7008";
-
-    private async Task ChangeAsync(ChaosNode node, string what, Func<IReadOnlyList<string>, bool> done, string verb, string address)
+    private async Task ChangeAsync(ChaosNode node, string what, Func<IReadOnlyList<string>, bool> done, string verb)
     {
         ProductResult result = new(0, "", "");
         try
         {
             await Wait.UntilAsync(what, async () =>
             {
-                result = await CommandAsync(node, "raft", verb, address, "--force");
+                result = await CommandWithoutAsync(node, "raft", verb, node.RaftAddress, "--force");
                 if (result.ExitCode == 0) return true;
                 // An answer may be lost, and the change done.
                 if (await VotersAsync(node) is { Count: > 0 } voters && done(voters)) return true;
                 foreach (ChaosNode other in Nodes)
-                    if (other != node || verb == "add") other.StartAgent();
+                    if (other != node || verb == "add") other.Start();
                 await Task.Delay(500);
                 return false;
             });
@@ -105,7 +77,4 @@ internal sealed partial class ChaosCluster
         if ((await node.GetAsync("/cluster")).Json?["members"] is not JsonArray members) return null;
         return (string?)members.FirstOrDefault(member => (string?)member!["name"] == node.Name)?["raft"]?["note"];
     }
-
-    private Task<ProductResult> CommandAsync(ChaosNode but, params string[] arguments) =>
-        Product.RunAsync(Root, [.. arguments, "-c", File, "-d", string.Join(',', Nodes.Where(node => node != but).Select(node => node.ApiUrl))]);
 }

@@ -16,12 +16,7 @@ internal sealed partial class ChaosNode
     {
         SignalAgentAndGuard(ProcessControl.SigStop);
         SignalAgentAndGuard(ProcessControl.SigKill);
-        agent?.WaitForExit();
-    }
-
-    public void SignalGuard(int signal)
-    {
-        foreach (int id in Guards) ProcessControl.Signal(id, signal);
+        Agent?.WaitForExit();
     }
 
     public void SignalAgentAndGuard(int signal)
@@ -37,9 +32,9 @@ internal sealed partial class ChaosNode
         SharedMemory.Empty();
         RuntimeDisk.Empty();
         // A rebooted host has no process of that number. Here it may be a zombie that nobody reaps, and PostgreSQL would believe that it lives.
-        if (!Directory.Exists(DataDirectory)) return;
+        if (!System.IO.Directory.Exists(DataDirectory)) return;
         File.Delete(Path.Combine(DataDirectory, "postmaster.pid"));
-        File.Delete(Path.Combine(SocketDirectory, ".s.PGSQL.5432.lock"));
+        File.Delete(Path.Combine(Directory, ".s.PGSQL.5432.lock"));
     }
 
     /// <summary>The power of a dead node's host fails; false when its disks cannot lose what was not flushed.</summary>
@@ -56,8 +51,8 @@ internal sealed partial class ChaosNode
         if (IsWitness || !File.Exists(Path.Combine(DataDirectory, "PG_VERSION"))) return;
         foreign = Process.Start(Product.Prepare(cluster.Root, "/bin/sh", Shell.Logged(Path.Combine(cluster.Root, Name + ".foreign.log"),
         [
-            .. Furnished(), Path.Combine(Product.PostgresBinaries, "postgres"), "-D", DataDirectory, "-c", "listen_addresses=*", "-c", "port=5432",
-            "-c", $"unix_socket_directories={SocketDirectory}",
+            .. Prefix, Path.Combine(cluster.PostgresBinaries, "postgres"), "-D", DataDirectory, "-c", "listen_addresses=*", "-c", "port=5432",
+            "-c", $"unix_socket_directories={Directory}",
         ])));
     }
 
@@ -80,8 +75,8 @@ internal sealed partial class ChaosNode
 
     /// <summary>The directories that the product made in the places for volatile files.</summary>
     public IReadOnlyList<string> VolatileEntries =>
-        [.. Directory.EnumerateDirectories(SharedMemory.Path, "patroni-raft*"),
-            .. Directory.EnumerateFileSystemEntries(RuntimeDisk.Path).Where(entry => entry != RuntimeDisk.Ballast)];
+        [.. System.IO.Directory.EnumerateDirectories(SharedMemory.Path, "patroni-raft*"),
+            .. System.IO.Directory.EnumerateFileSystemEntries(RuntimeDisk.Path).Where(entry => entry != RuntimeDisk.Ballast)];
 
     /// <summary>Somebody cleans up: everything that the product keeps in volatile places is removed, at a running node.</summary>
     public void RemoveVolatile()
@@ -90,7 +85,7 @@ internal sealed partial class ChaosNode
         {
             try
             {
-                if (Directory.Exists(entry)) Directory.Delete(entry, recursive: true);
+                if (System.IO.Directory.Exists(entry)) System.IO.Directory.Delete(entry, recursive: true);
                 else File.Delete(entry);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -101,7 +96,7 @@ internal sealed partial class ChaosNode
     }
 
     /// <summary>Agent and guards may open that many descriptors more than they have, if the numbers are dense; what is open stays open.</summary>
-    public void LimitDescriptors(int more) => LimitAll("nofile", id => Directory.EnumerateFileSystemEntries($"/proc/{id}/fd").Count() + more);
+    public void LimitDescriptors(int more) => LimitAll("nofile", id => System.IO.Directory.EnumerateFileSystemEntries($"/proc/{id}/fd").Count() + more);
 
     /// <summary>Agent and guards may have that much memory of their own more than they have.</summary>
     public void LimitMemory(int moreBytes) => LimitAll("data", id => StatusKilobytes(id, "VmData:") * 1024 + moreBytes);
@@ -119,7 +114,7 @@ internal sealed partial class ChaosNode
 
     private void LimitAll(string resource, Func<int, long> limit)
     {
-        foreach (int id in AgentRuns ? [agent!.Id, .. Guards] : Guards)
+        foreach (int id in AgentRuns ? [AgentId, .. Guards] : Guards)
         {
             try
             {

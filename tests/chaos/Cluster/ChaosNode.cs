@@ -7,22 +7,22 @@ using Patroni.Raft.ChaosTests.Network;
 namespace Patroni.Raft.ChaosTests.Cluster;
 
 /// <summary>One node in a network namespace of its own, with disks of its own: agent, guard and PostgreSQL are the processes in that namespace.</summary>
-internal sealed partial class ChaosNode
+internal sealed partial class ChaosNode : HarnessNode
 {
     private readonly ChaosCluster cluster;
     private readonly string netns;
-    private volatile Process? agent;
 
-    public ChaosNode(ChaosCluster cluster, int number, bool witness)
+    public ChaosNode(ChaosCluster cluster, int number, bool witness) : base(cluster.Root, $"{cluster.Options.Prefix}{number}", witness)
     {
         this.cluster = cluster;
         Number = number;
-        IsWitness = witness;
-        Name = $"{cluster.Options.Prefix}{number}";
-        DataDisk = new(Path.Combine(cluster.Root, Name, "d"), 1024, power: true);
-        RaftDisk = new(Path.Combine(cluster.Root, Name, "r"), 64, power: true);
-        SharedMemory = new(Path.Combine(cluster.Root, Name, "s"), 16, "1777");
-        RuntimeDisk = new(Path.Combine(cluster.Root, Name, "v"), 1);
+        DataDisk = new(Path.Combine(Directory, "d"), 1024, power: true);
+        RaftDisk = new(Path.Combine(Directory, "r"), 64, power: true);
+        SharedMemory = new(Path.Combine(Directory, "s"), 16, "1777");
+        RuntimeDisk = new(Path.Combine(Directory, "v"), 1);
+        DataDirectory = Path.Combine(DataDisk.Path, "pgdata");
+        RaftDirectory = Path.Combine(RaftDisk.Path, "raft");
+        Prefix = Furnished();
         using Process probe = Process.Start(new ProcessStartInfo("nsenter", cluster.Network.Inside(number, "sleep", "60")))!;
         netns = WaitForNamespace(probe.Id);
         probe.Kill();
@@ -30,11 +30,10 @@ internal sealed partial class ChaosNode
     }
 
     public int Number { get; }
-    public string Name { get; }
-    /// <summary>A voter without PostgreSQL.</summary>
-    public bool IsWitness { get; }
-    public string Address => cluster.Network.Address(Number);
-    public string ApiUrl => $"http://{Address}:8008";
+    public override string Address => cluster.Network.Address(Number);
+    public override int ApiPort => 8008;
+    public override int RaftPort => 7008;
+    public override int PostgresPort => 5432;
     public Disk DataDisk { get; }
     public Disk RaftDisk { get; }
     /// <summary>What the node's processes see as /dev/shm.</summary>
@@ -42,36 +41,17 @@ internal sealed partial class ChaosNode
     /// <summary>What the node's processes see as the runtime directory of their service.</summary>
     public Disk RuntimeDisk { get; }
     public IEnumerable<Disk> Disks => [DataDisk, RaftDisk, SharedMemory, RuntimeDisk];
-    public string DataDirectory => Path.Combine(DataDisk.Path, "pgdata");
-    public string RaftDirectory => Path.Combine(RaftDisk.Path, "raft");
-    public string Log => Path.Combine(cluster.Root, Name + ".log");
-    public bool AgentRuns => agent is { HasExited: false };
+    /// <summary>Short: a node that is frozen or cut off never answers, and whoever asks all nodes waits for it.</summary>
+    protected override int AnswerSeconds => 3;
 
-    /// <summary>This node's section of the cluster file.</summary>
-    public JsonObject Section()
+    public override JsonObject Section(IEnumerable<string>? join = null)
     {
-        var section = new JsonObject
-        {
-            ["restapi"] = new JsonObject { ["listen"] = $"{Address}:8008" },
-            ["raft"] = new JsonObject { ["self_addr"] = $"{Address}:7008", ["data_dir"] = RaftDirectory },
-        };
-        if (IsWitness) return section;
-        section["postgresql"] = new JsonObject
-        {
-            ["listen"] = "*:5432", ["connect_address"] = $"{Address}:5432", ["data_dir"] = DataDirectory,
-            ["pgpass"] = Path.Combine(cluster.Root, Name, "pgpass"),
-            ["parameters"] = new JsonObject { ["unix_socket_directories"] = SocketDirectory },
-        };
+        JsonObject section = base.Section(join);
+        if (section["postgresql"] is not { } postgresql) return section;
+        postgresql["listen"] = $"*:{PostgresPort}";
+        postgresql["connect_address"] = $"{Address}:{PostgresPort}";
+        postgresql["parameters"] = new JsonObject { ["unix_socket_directories"] = Directory };
         return section;
-    }
-
-    private string SocketDirectory => Path.Combine(cluster.Root, Name);
-
-    /// <summary>Starts the agent in the node's namespaces.</summary>
-    public void StartAgent()
-    {
-        if (AgentRuns) return;
-        agent = Product.StartLogged(cluster.Root, Log, Furnished(), IsWitness ? "witness" : "run", cluster.FileOf(this), "--name", Name);
     }
 
     /// <summary>
@@ -88,25 +68,6 @@ internal sealed partial class ChaosNode
             "env", $"{(Number % 2 == 1 ? "RUNTIME_DIRECTORY" : "NO_RUNTIME_DIRECTORY")}={ChaosCluster.RuntimeDirectory}"),
     ];
 
-    public void SignalAgent(int signal)
-    {
-        if (AgentRuns) ProcessControl.Signal(agent!.Id, signal);
-    }
-
-    public void KillAgent()
-    {
-        SignalAgent(ProcessControl.SigKill);
-        agent?.WaitForExit();
-    }
-
-    /// <summary>The guard's processes: those in the namespace whose command line says so.</summary>
-    public IReadOnlyList<int> Guards => [.. Processes().Where(id => CommandLine(id).Contains("guard"))];
-
-    public void KillGuard()
-    {
-        foreach (int id in Guards) ProcessControl.Signal(id, ProcessControl.SigKill);
-    }
-
     /// <summary>The crash of the host: nothing of it can react to the end of anything else of it.</summary>
     public void KillAll()
     {
@@ -115,7 +76,7 @@ internal sealed partial class ChaosNode
         while (Processes() is { Count: > 0 } left)
         {
             foreach (int id in left) ProcessControl.Signal(id, ProcessControl.SigKill);
-            agent?.WaitForExit(5000);
+            Agent?.WaitForExit(5000);
             Thread.Sleep(5);
         }
     }
@@ -153,14 +114,8 @@ internal sealed partial class ChaosNode
         if (Postmaster() is { } id) ProcessControl.Signal(id, ProcessControl.SigKill);
     }
 
-    private int? Postmaster() => ProcessControl.PostmasterOf(DataDirectory) is { } id && Processes().Contains(id) ? id : null;
-
     /// <summary>Every living process in the node's network namespace.</summary>
-    public IReadOnlyList<int> Processes() => ProcessControl.Where(id => NodeNetwork.NamespaceOf(id) == netns && State(id) is not ('Z' or 'X'));
-
-    public Task<ApiAnswer> GetAsync(string path, int seconds = 3) => Rest.SendAsync(HttpMethod.Get, ApiUrl + path, seconds: seconds);
-
-    public async Task<bool> IsPrimaryAsync() => (await GetAsync("/primary")).Status == 200;
+    public override IReadOnlyList<int> Processes() => ProcessControl.Where(id => NodeNetwork.NamespaceOf(id) == netns && State(id) is not ('Z' or 'X'));
 
     public Task<DateTime> StartedAsync() => SqlAsync<DateTime>("SELECT pg_postmaster_start_time()");
 
@@ -175,35 +130,11 @@ internal sealed partial class ChaosNode
         return line is null ? 0 : double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture);
     }
 
-    public string ConnectionString => new NpgsqlConnectionStringBuilder
+    public override string ConnectionString(string database = "postgres") => new NpgsqlConnectionStringBuilder(base.ConnectionString(database))
     {
-        Host = Address, Port = 5432, Username = "postgres", Password = ChaosCluster.SuperuserPassword, Database = "postgres", Pooling = false,
         // A cancelled commit would be answered with success although no standby has it: a connection that takes too long is broken instead.
         Timeout = 3, CommandTimeout = 20, CancellationTimeout = -1,
     }.ConnectionString;
-
-    public async Task<T> SqlAsync<T>(string sql)
-    {
-        // Three seconds for a connection are few on a busy machine, and a server that restarts lets nobody in.
-        await using NpgsqlConnection connection = await Wait.ForAsync($"{Name} to let a client in", ConnectAsync);
-        await using var command = new NpgsqlCommand(sql, connection);
-        return (T)(await command.ExecuteScalarAsync())!;
-    }
-
-    private async Task<NpgsqlConnection?> ConnectAsync()
-    {
-        var connection = new NpgsqlConnection(ConnectionString);
-        try
-        {
-            await connection.OpenAsync();
-            return connection;
-        }
-        catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException)
-        {
-            await connection.DisposeAsync();
-            return null;
-        }
-    }
 
     private static string WaitForNamespace(int processId)
     {
@@ -214,18 +145,6 @@ internal sealed partial class ChaosNode
             Thread.Sleep(5);
         }
         throw new TimeoutException("nsenter did not enter its namespace");
-    }
-
-    private static string[] CommandLine(int id)
-    {
-        try
-        {
-            return File.ReadAllText($"/proc/{id}/cmdline").Split('\0');
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return [];
-        }
     }
 
     /// <summary>The letter of its state; X when it is gone.</summary>

@@ -199,7 +199,7 @@ internal sealed class Striker(ChaosCluster cluster, Ledger ledger, Action<string
     private void StartAgent(ChaosNode node)
     {
         if (node.AgentRuns) return;
-        node.StartAgent();
+        node.Start();
         if (unwatched?.Node == node) Watched(StartLimit);
     }
 

@@ -81,7 +81,7 @@ internal sealed partial class TwoSites : IAsyncDisposable
         var watch = Stopwatch.StartNew();
         await Wait.UntilAsync("both sites to be whole", async () =>
         {
-            foreach (ChaosNode node in Both.SelectMany(static site => site.Nodes)) node.StartAgent();
+            foreach (ChaosCluster site in Both) site.StartAll();
             await FollowAdviceAsync();
             return await Writer.IsWholeAsync() && await Follower.IsWholeAsync("/standby-leader");
         }, seconds);
@@ -171,7 +171,7 @@ internal sealed partial class TwoSites : IAsyncDisposable
     {
         if (await done()) return true;
         // As the service manager would.
-        foreach (ChaosNode node in Both.SelectMany(static site => site.Nodes)) node.StartAgent();
+        foreach (ChaosCluster site in Both) site.StartAll();
         await Task.Delay(500);
         return false;
     }, 300);

@@ -32,17 +32,14 @@ internal static class SecondSite
     };
 
     /// <summary>The one node that answers as standby leader.</summary>
-    public static Task<TestNode> StandbyLeaderAsync(this TestCluster cluster) => Wait.ForAsync("one standby leader", async () =>
-    {
-        TestNode[] found = await cluster.WhereAsync(static async node => (await node.GetAsync("/standby-leader")).Status == 200);
-        return found.Length == 1 ? found[0] : null;
-    });
+    public static Task<TestNode> StandbyLeaderAsync(this TestCluster cluster) =>
+        Wait.ForAsync("one standby leader", () => cluster.FindOnlyAsync(static node => node.PassesAsync("/standby-leader")));
 
     /// <summary>Waits until one node leads the standby cluster, all others that run stream from it, and nobody answers as primary.</summary>
     public static Task FollowsAsync(this TestCluster cluster) => Wait.UntilAsync("one standby leader and all others streaming", async () =>
     {
         TestNode[] running = [.. cluster.DataNodes.Where(static node => node.AgentRuns)];
-        return (await cluster.WhereAsync(static async node => (await node.GetAsync("/standby-leader")).Status == 200)).Length == 1
+        return await cluster.FindOnlyAsync(static node => node.PassesAsync("/standby-leader")) is not null
             && (await cluster.WhereAsync(static node => node.StreamsAsync())).Length == running.Length - 1;
     }, 180);
 
