@@ -75,10 +75,14 @@ public sealed class ArmingTests
         Assert.Equal(ArmingChange.Arm, Arming.Decide(byHand with { StateIsCurrent = false }));
         // The holder's: armed as well, and what its lease permits is not fenced.
         var held = new HeldLease(cluster.Lease.Epoch, 0, true);
-        NodeView holder = new()
+        NodeView holder = cluster.View(Other, Primary, Ours) with
         {
-            Self = Other, NowMs = 1_000_000, UnixNowMs = 0, State = cluster.State, StateIsCurrent = false, Lease = held, Data = Ours, IsManaged = true,
-            Server = Primary, MayBeWritable = true, Traits = new(), Report = new(),
+            NowMs = 1_000_000,
+            StateIsCurrent = false,
+            Lease = held,
+            IsManaged = true,
+            MayBeWritable = true,
+            Report = new(),
         };
         Assert.DoesNotContain(NodeDecisions.Decide(holder).Effects, effect => effect is Fence);
         Assert.Contains(NodeDecisions.Decide(holder with { Lease = null }).Effects, effect => effect is Fence);

@@ -110,10 +110,11 @@ public sealed class DirectoryOwnershipTests
     [Fact]
     public void What_runs_on_a_taken_directory_is_fenced_and_what_is_begun_cancelled()
     {
-        NodeView view = new()
+        NodeView view = new TestCluster().View(Self, new StandbyServer(new(1), new(500), new(500), null, false, []), Data) with
         {
-            Self = Self, NowMs = 1000, UnixNowMs = 0, State = ClusterState.Empty, StateIsCurrent = false, Data = Data,
-            Server = new StandbyServer(new(1), new(500), new(500), null, false, []), MayBeWritable = false, Traits = new(), Report = new(),
+            NowMs = 1000,
+            StateIsCurrent = false,
+            Report = new(),
             DirectoryTaken = "taken",
         };
         Assert.Empty(NodeDecisions.Decide(view).Effects);

@@ -14,20 +14,8 @@ public sealed class NodeCoreTests
 
     private Observed Look(long now, ServerView? server = null, Func<NodeView, NodeView>? change = null)
     {
-        NodeView world = new()
-        {
-            Self = A,
-            NowMs = now,
-            UnixNowMs = 0,
-            State = cluster.State,
-            StateIsCurrent = true,
-            Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000)),
-            Server = server ?? Writing,
-            IsManaged = true,
-            MayBeWritable = true,
-            Traits = new(),
-            Report = TestCluster.Report("a"),
-        };
+        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
+        NodeView world = cluster.View(A, server ?? Writing, data) with { NowMs = now, IsManaged = true, MayBeWritable = true };
         return new()
         {
             World = change is null ? world : change(world),
