@@ -49,7 +49,7 @@ internal static class Shell
         }
         catch (OperationCanceledException)
         {
-            process.Kill();
+            process.Kill(entireProcessTree: true);
             throw new TimeoutException($"{start.FileName} {string.Join(' ', start.ArgumentList)} did not end within {seconds} s: {await output} {await error}");
         }
         return new(process.ExitCode, await output, await error);

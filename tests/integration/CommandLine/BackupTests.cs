@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Patroni.Raft.Agent.Configuration;
@@ -283,27 +282,9 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         /// <summary>Runs a command on a node's machine.</summary>
         public async Task<string> MustAsync(TestNode node, string command)
         {
-            // Its output goes to a file: whatever a command leaves running would keep a pipe open.
-            string shown = Path.Combine(product.Directory, Path.GetRandomFileName());
-            var start = new ProcessStartInfo("bash", ["--norc", "-c", $"exec >'{shown}' 2>&1 </dev/null\n{command}"]) { WorkingDirectory = product.Directory };
-            product.PutOnPath(start);
-            start.Environment.Remove("PATRONI_RAFT_ROOT");
-            foreach ((string name, string value) in Variables(node)) start.Environment[name] = value;
-            using Process process = Process.Start(start)!;
             // A restore copies, starts and recovers a whole server in one command.
-            const int seconds = 3 * Wait.Seconds;
-            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(seconds));
-            try
-            {
-                await process.WaitForExitAsync(limit.Token);
-            }
-            catch (OperationCanceledException)
-            {
-                process.Kill(entireProcessTree: true);
-                throw new TimeoutException($"'{command}' did not end within {seconds} s: {await File.ReadAllTextAsync(shown)}");
-            }
-            string text = await File.ReadAllTextAsync(shown);
-            Assert.True(process.ExitCode == 0, $"'{command}' ended with {process.ExitCode}: {text}");
+            (int code, string text) = await product.BashAsync(command, 3 * Wait.Seconds, Variables(node));
+            Assert.True(code == 0, $"'{command}' ended with {code}: {text}");
             return text;
         }
 

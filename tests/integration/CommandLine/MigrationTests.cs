@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Api;
@@ -145,29 +144,14 @@ public sealed class MigrationTests(ITestOutputHelper output)
             ("/var/lib/patroni-raft/main/raft", node.RaftDirectory), ("/var/lib/postgresql/15/main", node.DataDirectory),
         ];
         command = places.Aggregate(command, static (text, place) => text.Replace(place.OfPage, place.Here, StringComparison.Ordinal));
-        // Its output goes to a file: whatever a command leaves running would keep a pipe open.
-        string shown = Path.Combine(product.Directory, "shown");
-        var start = new ProcessStartInfo("bash", ["--norc", "-c", $"exec >'{shown}' 2>&1 </dev/null\n{command}"]) { WorkingDirectory = product.Directory };
-        product.PutOnPath(start);
-        start.Environment.Remove("PATRONI_RAFT_ROOT");
-        start.Environment[SystemctlStandIn.Machine] = node.Name;
-        start.Environment["PATRONI_RAFT_SELF_ADDR"] = node.RaftAddress;
-        start.Environment["PATRONI_RAFT_PARTNER_ADDRS"] = string.Join(',',
-            cluster.Nodes.Where(other => other != node).Select(static other => other.RaftAddress));
-        start.Environment["PATRONI_RAFT_DATA_DIR"] = node.RaftDirectory;
-        using var process = Process.Start(start)!;
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(Wait.Seconds));
-        try
+        (int code, string text) = await product.BashAsync(command, Wait.Seconds, new()
         {
-            await process.WaitForExitAsync(limit.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"'{command}' did not end within {Wait.Seconds} s: {await File.ReadAllTextAsync(shown)}");
-        }
-        string text = await File.ReadAllTextAsync(shown);
-        return (process.ExitCode, places.Aggregate(text, static (text, place) => text.Replace(place.Here, place.OfPage, StringComparison.Ordinal)));
+            [SystemctlStandIn.Machine] = node.Name,
+            ["PATRONI_RAFT_SELF_ADDR"] = node.RaftAddress,
+            ["PATRONI_RAFT_PARTNER_ADDRS"] = string.Join(',', cluster.Nodes.Where(other => other != node).Select(static other => other.RaftAddress)),
+            ["PATRONI_RAFT_DATA_DIR"] = node.RaftDirectory,
+        });
+        return (code, places.Aggregate(text, static (text, place) => text.Replace(place.Here, place.OfPage, StringComparison.Ordinal)));
     }
 
     private static string FileOf(TestNode node) => Path.Combine(node.Directory, "main.yml");

@@ -64,27 +64,7 @@ public sealed partial class RunbookTests
         }
     }
 
-    internal static async Task<(int Code, string Output)> BashAsync(string command, ProductOnPath product)
-    {
-        var start = new ProcessStartInfo("bash", ["--norc", "-c", "exec 2>&1 </dev/null\n" + command])
-        { RedirectStandardOutput = true, WorkingDirectory = product.Directory };
-        product.PutOnPath(start);
-        // Of the tests; the product would wonder about it.
-        start.Environment.Remove("PATRONI_RAFT_ROOT");
-        using var process = Process.Start(start)!;
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(SecondsPerCommand));
-        try
-        {
-            string output = await process.StandardOutput.ReadToEndAsync(limit.Token);
-            await process.WaitForExitAsync(limit.Token);
-            return (process.ExitCode, output);
-        }
-        catch (OperationCanceledException)
-        {
-            process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"'{command}' did not end within {SecondsPerCommand} s");
-        }
-    }
+    internal static Task<(int Code, string Output)> BashAsync(string command, ProductOnPath product) => product.BashAsync(command, SecondsPerCommand);
 
     /// <summary>
     /// The three "machines" are one, and a unit is an agent of the test's cluster: start, stop, restart, and kill (which systemd does to all processes of a

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
@@ -57,23 +56,8 @@ public sealed class ShellCompletionTests : IDisposable
 
     private async Task<string> RunAsync(string shell, params string[] arguments)
     {
-        var start = new ProcessStartInfo(shell, arguments)
-        { RedirectStandardOutput = true, RedirectStandardError = true, RedirectStandardInput = true, WorkingDirectory = product.Directory };
-        product.PutOnPath(start);
-        using var process = Process.Start(start)!;
-        process.StandardInput.Close();
-        Task<string> output = process.StandardOutput.ReadToEndAsync(), error = process.StandardError.ReadToEndAsync();
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(Wait.Seconds));
-        try
-        {
-            await process.WaitForExitAsync(limit.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"{shell} did not end: {await output} {await error}");
-        }
-        Assert.True(process.ExitCode == 0, $"{shell} ended with {process.ExitCode}: {await error}");
-        return await output;
+        Printed result = await Shell.ToEndAsync(product.Prepare(shell, arguments), "", Wait.Seconds);
+        Assert.True(result.ExitCode == 0, $"{shell} ended with {result.ExitCode}: {result.Error}");
+        return result.Output;
     }
 }

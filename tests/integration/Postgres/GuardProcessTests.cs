@@ -203,13 +203,8 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         Assert.InRange(report.SignalledMs, 0, LeaseTimings.KillBudgetMs);
     }
 
-    private static async Task LimitDescriptorsAsync(int pid, int count)
-    {
-        // The soft limit alone: an ordinary user may raise it again.
-        using var tool = System.Diagnostics.Process.Start("/usr/bin/prlimit", ["--pid", $"{pid}", $"--nofile={count}:"]);
-        await tool.WaitForExitAsync();
-        Assert.Equal(0, tool.ExitCode);
-    }
+    /// <summary>The soft limit alone: an ordinary user may raise it again.</summary>
+    private static Task LimitDescriptorsAsync(int pid, int count) => Shell.MustAsync("/usr/bin/prlimit", "--pid", $"{pid}", $"--nofile={count}:");
 
     /// <summary>It lives for months. What a fence needs for a moment is not kept.</summary>
     [Fact]
