@@ -27,15 +27,12 @@ internal static class Product
         Process.Start(Prepare(directory, "/bin/sh", Shell.Logged(log, [.. prefix, .. Executable, .. arguments])))!;
 
     /// <summary>Runs it to its end.</summary>
-    public static Task<ProductResult> RunAsync(string directory, IEnumerable<string> arguments, int seconds = Wait.Seconds) =>
+    public static Task<Printed> RunAsync(string directory, IEnumerable<string> arguments, int seconds = Wait.Seconds) =>
         RunProgramAsync(directory, Executable[0], [.. Executable[1..], .. arguments], seconds);
 
     /// <summary>Runs a program to its end.</summary>
-    public static async Task<ProductResult> RunProgramAsync(string directory, string program, IReadOnlyList<string> arguments, int seconds = Wait.Seconds)
-    {
-        Printed printed = await Shell.ToEndAsync(Prepare(directory, program, arguments), "", seconds);
-        return new(printed.ExitCode, printed.Output, printed.Error);
-    }
+    public static Task<Printed> RunProgramAsync(string directory, string program, IReadOnlyList<string> arguments, int seconds = Wait.Seconds) =>
+        Shell.ToEndAsync(Prepare(directory, program, arguments), "", seconds);
 
     internal static ProcessStartInfo Prepare(string directory, string file, IEnumerable<string> arguments)
     {
@@ -49,6 +46,3 @@ internal static class Product
         return start;
     }
 }
-
-/// <summary>How a run of the product ended.</summary>
-internal sealed record ProductResult(int ExitCode, string Output, string Error);

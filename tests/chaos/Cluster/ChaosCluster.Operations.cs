@@ -19,7 +19,7 @@ internal sealed partial class ChaosCluster
     /// <summary>The names or addresses of the voters, as a node that is not the given one tells; empty when none does.</summary>
     public async Task<IReadOnlyList<string>> VotersAsync(ChaosNode but)
     {
-        ProductResult result = await CommandWithoutAsync(but, "raft", "members", "-f", "json");
+        Printed result = await CommandWithoutAsync(but, "raft", "members", "-f", "json");
         if (result.ExitCode != 0) return [];
         return JsonNode.Parse(result.Output)?["members"] is JsonArray members ? [.. members.Select(member => member!.ToJsonString())] : [];
     }
@@ -44,7 +44,7 @@ internal sealed partial class ChaosCluster
 
     private async Task ChangeAsync(ChaosNode node, string what, Func<IReadOnlyList<string>, bool> done, string verb)
     {
-        ProductResult result = new(0, "", "");
+        Printed result = new(0, "", "");
         try
         {
             await Wait.UntilAsync(what, async () =>

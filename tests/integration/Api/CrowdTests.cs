@@ -89,7 +89,7 @@ public sealed class CrowdTests(ITestOutputHelper output)
 
     private static async Task LimitAsync(TestCluster cluster, TestNode node, string limit)
     {
-        ProductResult result = await Product.RunProgramAsync(cluster.Root, "prlimit", ["--pid", $"{node.AgentId}", $"--nofile={limit}"]);
+        Printed result = await Product.RunProgramAsync(cluster.Root, "prlimit", ["--pid", $"{node.AgentId}", $"--nofile={limit}"]);
         Assert.True(result.ExitCode == 0, result.Error);
     }
 

@@ -59,11 +59,11 @@ public sealed class SecurityTests(SecureNode secure) : IClassFixture<SecureNode>
     public async Task The_command_line_uses_the_certificates_of_the_ctl_section()
     {
         await secure.ReloadAsync("required");
-        ProductResult list = await Product.RunAsync(secure.Cluster.Root, ["-c", secure.Cluster.File, "-d", secure.Url, "list"]);
+        Printed list = await Product.RunAsync(secure.Cluster.Root, ["-c", secure.Cluster.File, "-d", secure.Url, "list"]);
         Assert.True(list.ExitCode == 0, list.Error);
         Assert.Contains($"| {secure.Node.Name}", list.Output);
         // ctl has no credentials of its own: those of restapi serve for changes.
-        ProductResult edit = await Product.RunAsync(secure.Cluster.Root,
+        Printed edit = await Product.RunAsync(secure.Cluster.Root,
             ["-c", secure.Cluster.File, "-d", secure.Url, "edit-config", "--force", "--quiet", "-s", "maximum_lag_on_failover=1100000"]);
         Assert.True(edit.ExitCode == 0, edit.Error + edit.Output);
         Assert.Contains("1100000", (await secure.CurlAsync("/config", Certificate)).Body);

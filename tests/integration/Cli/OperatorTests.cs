@@ -12,7 +12,7 @@ public sealed class OperatorTests(SharedCluster shared)
 
     private static async Task<string> RunAsync(TestCluster cluster, params string[] arguments)
     {
-        ProductResult result = await cluster.CommandAsync(arguments);
+        Printed result = await cluster.CommandAsync(arguments);
         Assert.True(result.ExitCode == 0 && result.Error.Length == 0,
             $"{string.Join(' ', arguments)}: exit code {result.ExitCode}\n{result.Output}{result.Error}");
         return result.Output;
@@ -20,7 +20,7 @@ public sealed class OperatorTests(SharedCluster shared)
 
     private static async Task RefusedAsync(TestCluster cluster, string error, params string[] arguments)
     {
-        ProductResult result = await cluster.CommandAsync(arguments);
+        Printed result = await cluster.CommandAsync(arguments);
         Assert.Equal((1, error), (result.ExitCode, result.Error.TrimEnd()));
     }
 
@@ -40,7 +40,7 @@ public sealed class OperatorTests(SharedCluster shared)
     {
         TestNode primary = await cluster.PrimaryAsync();
         // By the nodes' own file, whoever of them is asked.
-        ProductResult file = await Product.RunAsync(cluster.Root, ["list", Scope, "-c", cluster.File]);
+        Printed file = await Product.RunAsync(cluster.Root, ["list", Scope, "-c", cluster.File]);
         Assert.Equal((0, ""), (file.ExitCode, file.Error));
         Assert.StartsWith($"+ Cluster: {Scope} (", file.Output);
         Assert.Contains($"| {primary.Name}  | 127.0.0.1:{primary.PostgresPort} | Leader  | running   |", file.Output);
@@ -67,10 +67,10 @@ public sealed class OperatorTests(SharedCluster shared)
         try
         {
             TestNode other = cluster.Nodes.First(node => node != hung);
-            ProductResult list = await Product.RunAsync(cluster.Root, ["list", "-d", $"{hung.ApiUrl},http://127.0.0.1:1,{other.ApiUrl}"]);
+            Printed list = await Product.RunAsync(cluster.Root, ["list", "-d", $"{hung.ApiUrl},http://127.0.0.1:1,{other.ApiUrl}"]);
             Assert.Equal((0, ""), (list.ExitCode, list.Error));
             Assert.Contains($"| {hung.Name}", list.Output);
-            ProductResult reload = await Product.RunAsync(cluster.Root, ["reload", Scope, hung.Name, "--force", "-d", other.ApiUrl]);
+            Printed reload = await Product.RunAsync(cluster.Root, ["reload", Scope, hung.Name, "--force", "-d", other.ApiUrl]);
             Assert.Equal(1, reload.ExitCode);
             Assert.EndsWith($"Failed: reload for member {hung.Name}, {hung.ApiUrl} cannot be reached (no answer within 5 s)\n", reload.Output);
         }
@@ -81,7 +81,7 @@ public sealed class OperatorTests(SharedCluster shared)
 
         string link = Path.Combine(cluster.Root, "patronictl");
         File.CreateSymbolicLink(link, Product.Program);
-        ProductResult wrong = await Product.RunProgramAsync(cluster.Root, link, ["lst"]);
+        Printed wrong = await Product.RunProgramAsync(cluster.Root, link, ["lst"]);
         Assert.Equal((2, "Error: No such command 'lst'; did you mean list?\nTry 'patronictl --help' for help.\n"), (wrong.ExitCode, wrong.Error));
         File.Delete(link);
     });

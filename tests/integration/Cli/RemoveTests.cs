@@ -13,7 +13,7 @@ public sealed class RemoveTests
     public Task A_cluster_is_removed_after_its_leader_was_stopped_in_pause() => TestCluster.RunAsync(new ClusterOptions(), async cluster =>
     {
         // A directory tells of its promotions, and must not be cloned anew for one that the log knew of.
-        ProductResult moved = await cluster.CommandAsync("switchover", "--candidate", (await cluster.ReplicaAsync()).Name, "--force");
+        Printed moved = await cluster.CommandAsync("switchover", "--candidate", (await cluster.ReplicaAsync()).Name, "--force");
         Assert.True(moved.ExitCode == 0, moved.Output + moved.Error);
         await cluster.WholeAsync();
         TestNode primary = await cluster.PrimaryAsync();
@@ -26,7 +26,7 @@ public sealed class RemoveTests
             Assert.Equal(1, await healthy.EndAsync());
         }
 
-        ProductResult paused = await cluster.CommandAsync("pause", "--wait");
+        Printed paused = await cluster.CommandAsync("pause", "--wait");
         Assert.True(paused.ExitCode == 0, paused.Output + paused.Error);
         ProcessControl.Signal(primary.PostmasterId(), ProcessControl.SigInt);
         await Wait.UntilAsync("its agent knows that PostgreSQL stopped", async () => (string?)(await primary.GetAsync("/patroni")).Json?["state"] == "stopped");

@@ -67,7 +67,7 @@ public sealed class AdoptionTests(ITestOutputHelper output)
             await writer.MoreAsync(20);
 
             await AnsweringAsync(stranger);
-            ProductResult added = await Product.RunAsync(cluster.Root,
+            Printed added = await Product.RunAsync(cluster.Root,
                 ["raft", "add", stranger.RaftAddress, "--force", "-c", cluster.File, "-d", cluster["node1"].ApiUrl]);
             Assert.True(added.ExitCode == 0, added.Error + added.Output);
             Assert.NotEqual(0, await stranger.AgentExitAsync());

@@ -50,7 +50,7 @@ public sealed class DeafReplicaTests
         deaf.SignalAgent(ProcessControl.SigStop);
         Put(next, "refuses");
         Put(old, "holds");
-        Task<ProductResult> switchover = cluster.CommandAsync("switchover", "--leader", old.Name, "--candidate", next.Name, "--force");
+        Task<Printed> switchover = cluster.CommandAsync("switchover", "--leader", old.Name, "--candidate", next.Name, "--force");
         await Wait.UntilAsync("the former primary to be elected and promoted again", () => System.IO.File.Exists(File(old, "is-promoted")));
         old.SignalAgent(ProcessControl.SigStop);
         System.IO.File.Delete(File(old, "holds"));

@@ -41,7 +41,7 @@ public sealed class ExplainTests
                     ? output
                     : null);
             AssertText(text, old, next);
-            ProductResult byTimeline = await cluster.CommandAsync("explain", "--timeline", story["timeline"]!.ToString());
+            Printed byTimeline = await cluster.CommandAsync("explain", "--timeline", story["timeline"]!.ToString());
             Assert.StartsWith($"The last change of leadership: the lease of {old.Name} expired, and {next.Name} took over\n", byTimeline.Output,
                 StringComparison.Ordinal);
             Assert.Contains("became the first leader of the new cluster", (await cluster.CommandAsync("explain", "2")).Output, StringComparison.Ordinal);
@@ -66,10 +66,10 @@ public sealed class ExplainTests
         foreach (TestNode node in cluster.Nodes.Where(node => node != survivor)) node.Crash();
         await Wait.UntilAsync("explain to find no quorum", async () =>
         {
-            ProductResult asked = await cluster.CommandAsync("explain", "-f", "json");
+            Printed asked = await cluster.CommandAsync("explain", "-f", "json");
             return asked.ExitCode == 0 && (string?)JsonNode.Parse(asked.Output)!["now"]!["kind"] == "NoQuorum";
         });
-        ProductResult told = await cluster.CommandAsync("explain");
+        Printed told = await cluster.CommandAsync("explain");
         Assert.StartsWith("Now: the Raft group has no quorum: 1 of 3 voters answer and 2 are needed, so nothing can be decided", told.Output,
             StringComparison.Ordinal);
         Assert.Contains("force-new-cluster", told.Output, StringComparison.Ordinal);
@@ -88,11 +88,11 @@ public sealed class ExplainTests
     {
         survivor.Crash();
         string[] command = ["raft", "force-new-cluster", cluster.File, "--name", survivor.Name];
-        ProductResult aborted = await Product.RunAsync(cluster.Root, command);
+        Printed aborted = await Product.RunAsync(cluster.Root, command);
         Assert.Equal(1, aborted.ExitCode);
         Assert.StartsWith($"{survivor.RaftAddress} becomes the only voter of a new generation of the group: 1 voter, 1 vote is needed, no loss is tolerated.\n",
             aborted.Output, StringComparison.Ordinal);
-        ProductResult forced = await Product.RunAsync(cluster.Root, [.. command, "--force"]);
+        Printed forced = await Product.RunAsync(cluster.Root, [.. command, "--force"]);
         Assert.True(forced.ExitCode == 0, forced.Error);
         survivor.Start();
         await Wait.UntilAsync("the survivor to lead", () => survivor.IsPrimaryAsync());
@@ -105,7 +105,7 @@ public sealed class ExplainTests
     /// <summary>The last change of leadership; null while it does not say that somebody leads, as in the moment of a Raft election.</summary>
     private static async Task<JsonNode?> StoryAsync(TestCluster cluster)
     {
-        ProductResult asked = await cluster.CommandAsync("explain", "-f", "json");
+        Printed asked = await cluster.CommandAsync("explain", "-f", "json");
         return asked.ExitCode == 0 && JsonNode.Parse(asked.Output) is { } explanation && (string?)explanation["now"]!["kind"] == "Led"
             ? explanation["changes"]![0]
             : null;

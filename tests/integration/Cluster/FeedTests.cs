@@ -126,7 +126,7 @@ public sealed class FeedTests
     {
         // The command warns by what the members report.
         await ReadyAsync(cluster, slots);
-        ProductResult moved = await cluster.CommandAsync("switchover", "--candidate", candidate.Name, "--force");
+        Printed moved = await cluster.CommandAsync("switchover", "--candidate", candidate.Name, "--force");
         Assert.True(moved.ExitCode == 0, moved.Error + moved.Output);
         Assert.DoesNotContain("change feed", moved.Error + moved.Output);
         return await cluster.PrimaryAsync();

@@ -25,7 +25,7 @@ public sealed partial class ForeignFileTests
             string file = Path.Combine(cluster.Root, shape + ".yml");
 
             await File.WriteAllTextAsync(file, text);
-            ProductResult refused = await Product.RunAsync(cluster.Root, ["run", file]);
+            Printed refused = await Product.RunAsync(cluster.Root, ["run", file]);
             Assert.NotEqual(0, refused.ExitCode);
             Assert.Contains("replace this section by 'raft'", refused.Error.Split('\n').First(line => line.StartsWith("Error", StringComparison.Ordinal)));
 

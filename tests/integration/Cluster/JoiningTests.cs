@@ -24,7 +24,7 @@ public sealed class JoiningTests
         third.Start();
         await VotersAsync(cluster, 3);
         // Whoever adds one by hand after that has what was asked for.
-        ProductResult again = await cluster.CommandAsync("raft", "add", second.RaftAddress, "--force");
+        Printed again = await cluster.CommandAsync("raft", "add", second.RaftAddress, "--force");
         Assert.True(again.ExitCode == 0, again.Error + again.Output);
 
         third.KillAgent();
@@ -67,7 +67,7 @@ public sealed class JoiningTests
         // A leader cannot remove itself, and on a busy machine anybody may have been elected.
         await Wait.UntilAsync($"another Raft leader than {node.Name}", async () => await cluster.RaftLeaderAsync() != node
             || ((await cluster.CommandAsync("raft", "transfer", cluster.Nodes[0].Name, "--force")).ExitCode == 0 && await cluster.RaftLeaderAsync() != node));
-        ProductResult removed = await cluster.CommandAsync("raft", "remove", node.Name, "--force");
+        Printed removed = await cluster.CommandAsync("raft", "remove", node.Name, "--force");
         Assert.True(removed.ExitCode == 0, removed.Error + removed.Output);
         await VotersAsync(cluster, 2);
     }
@@ -81,7 +81,7 @@ public sealed class JoiningTests
 
     private static async Task RefusedAsync(TestCluster cluster, string sentence, string file, string name)
     {
-        ProductResult refused = await Product.RunAsync(cluster.Root, ["witness", file, "--name", name]);
+        Printed refused = await Product.RunAsync(cluster.Root, ["witness", file, "--name", name]);
         Assert.NotEqual(0, refused.ExitCode);
         Assert.Contains(sentence, refused.Error, StringComparison.Ordinal);
     }

@@ -30,7 +30,7 @@ public sealed class LostDirectoriesTests
             await cluster.FormAsync();
             TestNode primary = await cluster.PrimaryAsync();
             await primary.SqlAsync("CREATE TABLE t AS SELECT 1 AS i");
-            ProductResult made = await Product.RunProgramAsync(cluster.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
+            Printed made = await Product.RunProgramAsync(cluster.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
                 ["-D", backup, "-c", "fast", "-d",
                     $"host=127.0.0.1 port={primary.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-secret"]);
             Assert.True(made.ExitCode == 0, made.Error);

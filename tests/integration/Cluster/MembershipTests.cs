@@ -18,7 +18,7 @@ public sealed class MembershipTests
         TestNode fourth = cluster.AddNode("node4", first);
         fourth.Start();
         await Wait.UntilAsync("the new node's Raft port", async () => (await fourth.GetAsync("/liveness")).Status != 0);
-        ProductResult added = await cluster.CommandAsync("raft", "add", fourth.RaftAddress, "--force");
+        Printed added = await cluster.CommandAsync("raft", "add", fourth.RaftAddress, "--force");
         Assert.True(added.ExitCode == 0, added.Error + added.Output);
         await cluster.WholeAsync();
         await VotersAsync(cluster, 4);
@@ -26,7 +26,7 @@ public sealed class MembershipTests
         // A leader cannot remove itself, and on a busy machine anybody may have been elected.
         await Wait.UntilAsync($"another Raft leader than {fourth.Name}", async () => await cluster.RaftLeaderAsync() != fourth
             || ((await cluster.CommandAsync("raft", "transfer", cluster.Nodes[0].Name, "--force")).ExitCode == 0 && await cluster.RaftLeaderAsync() != fourth));
-        ProductResult removed = await cluster.CommandAsync("raft", "remove", fourth.Name, "--force");
+        Printed removed = await cluster.CommandAsync("raft", "remove", fourth.Name, "--force");
         Assert.True(removed.ExitCode == 0, removed.Error + removed.Output);
         await Wait.UntilAsync("readers to be sent away from the removed node within a ttl", async () =>
             (await fourth.GetAsync("/replica")).Status == 503 && (bool?)(await fourth.GetAsync("/patroni")).Json?["raft"]?["removed"] == true,

@@ -10,7 +10,7 @@ public sealed class NodeModeTests(SharedCluster shared)
 {
     private static async Task<string> RunAsync(TestCluster cluster, params string[] arguments)
     {
-        ProductResult result = await cluster.CommandAsync(arguments);
+        Printed result = await cluster.CommandAsync(arguments);
         Assert.True(result.ExitCode == 0, $"{string.Join(' ', arguments)}: exit code {result.ExitCode}\n{result.Output}{result.Error}");
         return result.Output;
     }
@@ -23,7 +23,7 @@ public sealed class NodeModeTests(SharedCluster shared)
         (TestNode served, TestNode next) = (replicas[0], replicas[1]);
         await using Writer writer = await Writer.StartAsync(cluster);
 
-        ProductResult refused = await cluster.CommandAsync("maintenance", "on", first.Name);
+        Printed refused = await cluster.CommandAsync("maintenance", "on", first.Name);
         Assert.Equal(1, refused.ExitCode);
         Assert.Contains("patroni-raft switchover", refused.Error);
         Assert.StartsWith($"{served.Name} is in maintenance until ",

@@ -21,7 +21,7 @@ public sealed class OtherIdentityTests(SharedCluster shared)
         if (!nameWasNoted) File.Delete(note);
         JsonObject document = StartRefusalTests.Merged(cluster.Document, (JsonObject)cluster.Document["nodes"]![replica.Name]!);
         document["name"] = "renamed";
-        ProductResult refused = await RefusedAsync(cluster, document, []);
+        Printed refused = await RefusedAsync(cluster, document, []);
         Assert.Contains("renamed", refused.Error, StringComparison.Ordinal);
         Assert.Contains($"raft remove {replica.Name}", refused.Error, StringComparison.Ordinal);
         replica.Start();
@@ -35,17 +35,17 @@ public sealed class OtherIdentityTests(SharedCluster shared)
         replica.Crash();
         JsonObject document = (JsonObject)cluster.Document.DeepClone();
         document["raft"]!["password"] = "another-password-and-long-enough";
-        ProductResult refused = await RefusedAsync(cluster, document, ["--name", replica.Name]);
+        Printed refused = await RefusedAsync(cluster, document, ["--name", replica.Name]);
         Assert.Contains("raft.password", refused.Error, StringComparison.Ordinal);
         replica.Start();
         await cluster.WholeAsync();
     });
 
-    private static async Task<ProductResult> RefusedAsync(TestCluster cluster, JsonObject document, string[] arguments)
+    private static async Task<Printed> RefusedAsync(TestCluster cluster, JsonObject document, string[] arguments)
     {
         string file = Path.Combine(cluster.Root, "other.json");
         await File.WriteAllTextAsync(file, document.ToJsonString());
-        ProductResult refused = await Product.RunAsync(cluster.Root, ["run", file, .. arguments]);
+        Printed refused = await Product.RunAsync(cluster.Root, ["run", file, .. arguments]);
         Assert.NotEqual(0, refused.ExitCode);
         return refused;
     }

@@ -31,7 +31,7 @@ public sealed class ParameterTests(SharedCluster shared)
         var whole = (JsonObject)JsonNode.Parse(before)!;
         whole["postgresql"]!["parameters"]!["work_men"] = "8MB";
         Assert.Equal(400, (await Rest.SendAsync(HttpMethod.Put, cluster.Nodes[0].ApiUrl + "/config", whole)).Status);
-        ProductResult edited = await cluster.CommandAsync("edit-config", "-p", "work_men=8MB", "--force");
+        Printed edited = await cluster.CommandAsync("edit-config", "-p", "work_men=8MB", "--force");
         Assert.NotEqual(0, edited.ExitCode);
         Assert.Contains("'work_mem'", edited.Error);
         Assert.Equal(before, (await cluster.Nodes[0].GetAsync("/config")).Body);

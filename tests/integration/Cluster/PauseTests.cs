@@ -75,7 +75,7 @@ public sealed class PauseTests(SharedCluster shared)
         await Wait.UntilAsync("a node to say that it waits for people", async () =>
             (await cluster.StateAsync()).ToJsonString().Contains($"raft expire {second.Name}", StringComparison.Ordinal));
         Assert.Equal(second.Name, (string?)(await LeaseAsync(cluster))?["holder"]);
-        ProductResult expired = await cluster.CommandAsync("raft", "expire", second.Name, "--force");
+        Printed expired = await cluster.CommandAsync("raft", "expire", second.Name, "--force");
         Assert.True(expired.ExitCode == 0, expired.Error + expired.Output);
         await Wait.UntilAsync("another primary", async () => await cluster.PrimaryAsync() is { } now && now != second);
         second.Start();

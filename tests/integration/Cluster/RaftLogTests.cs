@@ -34,7 +34,7 @@ public sealed class RaftLogTests(SharedCluster shared)
         bad[whole.AsSpan().TrimEnd((byte)0).Length / 2] ^= 0x55;
         await File.WriteAllBytesAsync(segment, bad);
 
-        ProductResult refused = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", node.Name]);
+        Printed refused = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", node.Name]);
         Assert.NotEqual(0, refused.ExitCode);
         Assert.Contains(segment, refused.Error, StringComparison.Ordinal);
         Assert.Matches(@"damaged at offset \d+", refused.Error);
@@ -48,7 +48,7 @@ public sealed class RaftLogTests(SharedCluster shared)
     {
         string kept = node.RaftDirectory + ".kept";
         Directory.Move(node.RaftDirectory, kept);
-        ProductResult refused = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", node.Name]);
+        Printed refused = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", node.Name]);
         Assert.NotEqual(0, refused.ExitCode);
         Assert.Contains("raft remove", refused.Error, StringComparison.Ordinal);
         if (Directory.Exists(node.RaftDirectory)) Directory.Delete(node.RaftDirectory, recursive: true);

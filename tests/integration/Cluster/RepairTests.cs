@@ -29,7 +29,7 @@ public sealed class RepairTests
                 Member(await node.GetAsync("/cluster")) is { } member && (string?)member["state"] == "initdb failed"
                 && (string?)member["raft"]?["note"] is { } note && note.Contains("the application is not there", StringComparison.Ordinal)
                 && note.Contains("in a row", StringComparison.Ordinal));
-            ProductResult list = await cluster.CommandAsync("list");
+            Printed list = await cluster.CommandAsync("list");
             Assert.Contains("the application is not there", list.Output);
             // The next one is there a moment before the oldest goes.
             foreach (string failed in new[] { "pgdata.failed-*", "wal.failed-*" })

@@ -25,7 +25,7 @@ public sealed class SlotTests(SharedCluster shared)
             await MovedAlongAsync(cluster, old, end);
             // The members' feedback holds the primary's vacuum while they stream from it, and must not when they do no longer.
             await UntilSlotsAsync(old, "the members' feedback", "xmin IS NOT NULL", 2);
-            ProductResult moved = await cluster.CommandAsync("switchover", "--candidate", next.Name, "--force");
+            Printed moved = await cluster.CommandAsync("switchover", "--candidate", next.Name, "--force");
             Assert.True(moved.ExitCode == 0, moved.Error + moved.Output);
             await UntilSlotsAsync(old, "its slots to let vacuum go", "xmin IS NOT NULL", 0);
 
@@ -38,7 +38,7 @@ public sealed class SlotTests(SharedCluster shared)
             await Wait.UntilAsync("the consumer to have the new primary's WAL", () => File.Exists(Path.Combine(received, second)));
             await cluster.WholeAsync();
             await MovedAlongAsync(cluster, next, end);
-            ProductResult dropped = await cluster.CommandAsync("slots", "--drop", "mine", "--force");
+            Printed dropped = await cluster.CommandAsync("slots", "--drop", "mine", "--force");
             Assert.True(dropped.ExitCode == 0, dropped.Error + dropped.Output);
             // Each node tells what it saw at its last look.
             await Wait.UntilAsync("nobody to tell of it any more", async () =>

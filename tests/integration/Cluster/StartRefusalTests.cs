@@ -73,7 +73,7 @@ public sealed class StartRefusalTests
             TestNode first = cluster.Nodes[0];
             string epoch = await cluster.EpochAsync(), link = first.DataDirectory + ".link";
             int postmaster = first.PostmasterId();
-            ProductResult again = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", first.Name]);
+            Printed again = await Product.RunAsync(cluster.Root, ["run", cluster.File, "--name", first.Name]);
             Assert.NotEqual(0, again.ExitCode);
             Assert.NotEmpty(again.Error);
 
@@ -85,7 +85,7 @@ public sealed class StartRefusalTests
             string file = Path.Combine(cluster.Root, "other.json");
             await File.WriteAllTextAsync(file, document.ToJsonString());
 
-            ProductResult refused = await Product.RunAsync(cluster.Root, ["run", file]);
+            Printed refused = await Product.RunAsync(cluster.Root, ["run", file]);
             Assert.NotEqual(0, refused.ExitCode);
             Assert.Contains("postgresql.data_dir", refused.Error, StringComparison.Ordinal);
             Assert.Contains(first.Name, refused.Error, StringComparison.Ordinal);
@@ -112,7 +112,7 @@ public sealed class StartRefusalTests
             await File.WriteAllTextAsync(file, document.ToJsonString());
             second.Start(file);
             await Wait.UntilAsync("the second node's API", async () => (await second.GetAsync("/liveness")).Status != 0);
-            ProductResult added = await Product.RunAsync(cluster.Root, ["raft", "add", second.RaftAddress, "--force", "-c", cluster.File, "-d", first.ApiUrl]);
+            Printed added = await Product.RunAsync(cluster.Root, ["raft", "add", second.RaftAddress, "--force", "-c", cluster.File, "-d", first.ApiUrl]);
             Assert.True(added.ExitCode == 0, added.Error + added.Output);
 
             Assert.NotEqual(0, await second.AgentExitAsync());
@@ -132,7 +132,7 @@ public sealed class StartRefusalTests
         await File.WriteAllTextAsync(file, document.ToJsonString());
         string[] before = [.. Directory.EnumerateFileSystemEntries(cluster.Root, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)];
 
-        ProductResult refused = await Product.RunAsync(cluster.Root, ["run", file]);
+        Printed refused = await Product.RunAsync(cluster.Root, ["run", file]);
 
         Assert.NotEqual(0, refused.ExitCode);
         Assert.True(refused.Error.Contains(key, StringComparison.Ordinal), refused.Error);

@@ -23,7 +23,7 @@ public sealed class SwitchoverTests(SharedCluster shared)
     [Fact]
     public Task Switchover_by_the_command_line_moves_the_primary_and_loses_no_row() => Moved(async (cluster, old, target) =>
     {
-        ProductResult result = await cluster.CommandAsync("switchover", "--leader", old.Name, "--candidate", target.Name, "--force");
+        Printed result = await cluster.CommandAsync("switchover", "--leader", old.Name, "--candidate", target.Name, "--force");
         Assert.True(result.ExitCode == 0, result.Error + result.Output);
     });
 

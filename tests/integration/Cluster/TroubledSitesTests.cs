@@ -27,7 +27,7 @@ public sealed class TroubledSitesTests
             await first.FormAsync();
             TestNode old = await first.PrimaryAsync();
             await old.SqlAsync("CREATE TABLE kept (i int)");
-            ProductResult made = await Product.RunProgramAsync(first.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
+            Printed made = await Product.RunProgramAsync(first.Root, Path.Combine(Product.PostgresBinaries, "pg_basebackup"),
                 ["-D", backup, "-c", "fast", "-d", $"host=127.0.0.1 port={old.PostgresPort} user={TestCluster.ReplicationUser} password=replicator-secret"]);
             Assert.True(made.ExitCode == 0, made.Error);
             await using TestCluster second = await FedByAsync(archive, backup);
@@ -111,7 +111,7 @@ public sealed class TroubledSitesTests
 
     private static async Task PromoteAsync(TestCluster cluster, params string[] options)
     {
-        ProductResult result = await cluster.CommandAsync(["promote-cluster", "--force", .. options]);
+        Printed result = await cluster.CommandAsync(["promote-cluster", "--force", .. options]);
         Assert.True(result.ExitCode == 0, result.Output + result.Error);
     }
 

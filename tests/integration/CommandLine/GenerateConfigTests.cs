@@ -26,7 +26,7 @@ public sealed class GenerateConfigTests : IAsyncDisposable
     {
         await StartAsync();
         string file = Path.Combine(root, "node.yml");
-        ProductResult written = await Product.RunAsync(root, ["--generate-config", file, "--dsn", $"host=127.0.0.1 port={port} user=postgres password=secret"]);
+        Printed written = await Product.RunAsync(root, ["--generate-config", file, "--dsn", $"host=127.0.0.1 port={port} user=postgres password=secret"]);
         Assert.True(written.ExitCode == 0, written.Error);
         Assert.Contains("Note: postgresql.authentication.replication.password must be written: it says FIXME\n", written.Error, StringComparison.Ordinal);
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(file));
@@ -48,7 +48,7 @@ public sealed class GenerateConfigTests : IAsyncDisposable
             await Wait.UntilAsync("the adopted server to be primary",
                 async () => (await Rest.SendAsync(HttpMethod.Get, $"http://127.0.0.1:{api}/primary")).Status == 200);
             Assert.Equal(1, await SqlAsync("SELECT id FROM before_us"));
-            ProductResult effective = await Product.RunAsync(root, ["show-config", "--effective", "-c", file, "-d", $"http://127.0.0.1:{api}"]);
+            Printed effective = await Product.RunAsync(root, ["show-config", "--effective", "-c", file, "-d", $"http://127.0.0.1:{api}"]);
             Assert.Matches(@"\| postgresql\.parameters\.work_mem +\| 7MB +\| dynamic +\|", effective.Output);
         }
         finally
@@ -65,12 +65,12 @@ public sealed class GenerateConfigTests : IAsyncDisposable
         await File.WriteAllTextAsync(file,
             "scope: x\nname: y\nrestapi:\n  listen: nowhere\nraft:\n  self_addr: 127.0.0.1:7008\n  data_dir: r\npostgresql:\n  listne: 127.0.0.1:5432\n  "
                 + "data_dir: d\nbootstrap:\n  dcs:\n    ttl: soon\n");
-        ProductResult checkedFile = await Product.RunAsync(root, ["--validate-config", file]);
+        Printed checkedFile = await Product.RunAsync(root, ["--validate-config", file]);
         Assert.Equal(1, checkedFile.ExitCode);
         foreach (string problem in new[] { $"Error: {file}:4: restapi.listen: ", $"Error: {file}:9: postgresql.listne: ",
             $"Error: {file}:13: bootstrap.dcs.ttl: ", "postgresql.authentication" })
             Assert.Contains(problem, checkedFile.Error, StringComparison.Ordinal);
-        ProductResult nobody = await Product.RunAsync(root, ["--generate-config", "--dsn", $"host=127.0.0.1 port={port} user=postgres"]);
+        Printed nobody = await Product.RunAsync(root, ["--generate-config", "--dsn", $"host=127.0.0.1 port={port} user=postgres"]);
         Assert.Equal((1, ""), (nobody.ExitCode, nobody.Output));
         Assert.StartsWith($"Error: PostgreSQL at 127.0.0.1:{port} cannot be asked as postgres: ", nobody.Error, StringComparison.Ordinal);
     }

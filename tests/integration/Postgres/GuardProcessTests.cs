@@ -368,7 +368,7 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         await using GuardedInstance guarded = await GuardedInstance.LeadingAsync(Epoch);
         Postmaster postmaster = guarded.Controller.Current!;
         int first = guarded.Keeper.Pid!.Value;
-        ProductResult second = await Product.RunAsync("/tmp", ["guard", guarded.Instance.Settings.DataDir]);
+        Printed second = await Product.RunAsync("/tmp", ["guard", guarded.Instance.Settings.DataDir]);
         Assert.Equal(GuardProgram.AlreadyGuarded, second.ExitCode);
 
         Libc.Kill(first, Libc.SigKill);
@@ -483,7 +483,7 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         await using GuardedInstance guarded = await GuardedInstance.LeadingAsync(Epoch);
         string link = guarded.Instance.Settings.DataDir + ".link";
         File.CreateSymbolicLink(link, guarded.Instance.Settings.DataDir);
-        ProductResult second = await Product.RunAsync("/tmp", ["guard", link], 30);
+        Printed second = await Product.RunAsync("/tmp", ["guard", link], 30);
         Assert.Equal(GuardProgram.AlreadyGuarded, second.ExitCode);
         Assert.False(guarded.Controller.Current!.HasExited);
     }

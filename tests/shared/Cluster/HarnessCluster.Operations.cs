@@ -8,10 +8,10 @@ namespace Patroni.Raft.Tests.Shared;
 internal abstract partial class HarnessCluster<TNode>
 {
     /// <summary>Runs the command line against all nodes of the cluster, with its secret.</summary>
-    public Task<ProductResult> CommandAsync(params string[] arguments) => CommandWithoutAsync(null, arguments);
+    public Task<Printed> CommandAsync(params string[] arguments) => CommandWithoutAsync(null, arguments);
 
     /// <summary>The same against all nodes but one.</summary>
-    protected Task<ProductResult> CommandWithoutAsync(TNode? but, params string[] arguments) =>
+    protected Task<Printed> CommandWithoutAsync(TNode? but, params string[] arguments) =>
         Product.RunAsync(Root, [.. arguments, "-c", File, "-d", string.Join(',', nodes.Where(node => node != but).Select(node => node.ApiUrl))]);
 
     /// <summary>

@@ -98,7 +98,7 @@ internal sealed class KerberosServer : IAsyncDisposable
 
     private async Task RunAsync(string program, params string[] arguments)
     {
-        ProductResult result = await Product.RunProgramAsync(directory, "/usr/bin/env", Command(program, arguments));
+        Printed result = await Product.RunProgramAsync(directory, "/usr/bin/env", Command(program, arguments));
         if (result.ExitCode != 0) throw new InvalidOperationException($"{program} ended with {result.ExitCode}: {result.Error}{result.Output}");
     }
 

@@ -20,7 +20,7 @@ internal static class OtherPostgres
     {
         if (IsInstalled(major)) return Installed(major);
         string number = major.ToString(CultureInfo.InvariantCulture);
-        ProductResult result = await Product.RunProgramAsync(Path.GetTempPath(), Path.Combine(Repository.Root, "packaging", "test-postgres"),
+        Printed result = await Product.RunProgramAsync(Path.GetTempPath(), Path.Combine(Repository.Root, "packaging", "test-postgres"),
             [number, Path.Combine(Path.GetTempPath(), "pg" + number)], 1800);
         return result.ExitCode == 0 ? result.Output.Trim() : throw new InvalidOperationException(result.Error.Trim());
     }

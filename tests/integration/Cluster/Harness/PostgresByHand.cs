@@ -21,7 +21,7 @@ internal static class PostgresByHand
     public static async Task<string> GenerateAsync(TestCluster cluster, TestNode node)
     {
         string file = Path.Combine(cluster.Root, "generated.yml");
-        ProductResult written = await Product.RunAsync(cluster.Root,
+        Printed written = await Product.RunAsync(cluster.Root,
             ["--generate-config", file, "--dsn", $"host=127.0.0.1 port={node.PostgresPort} user=postgres password={TestCluster.SuperuserPassword}"]);
         Assert.True(written.ExitCode == 0, written.Error);
         return file;
@@ -46,7 +46,7 @@ internal static class PostgresByHand
     public static async Task ToolAsync(TestCluster cluster, string program, params string[] arguments)
     {
         // Its output goes to a file: the postmaster inherits it, and would keep a pipe open.
-        ProductResult result = await Product.RunProgramAsync(cluster.Root, "/bin/sh",
+        Printed result = await Product.RunProgramAsync(cluster.Root, "/bin/sh",
             Shell.Logged(Path.Combine(cluster.Root, "tools.log"), [Path.Combine(cluster.PostgresBinaries, program), .. arguments]));
         Assert.True(result.ExitCode == 0, await File.ReadAllTextAsync(Path.Combine(cluster.Root, "tools.log")));
     }
