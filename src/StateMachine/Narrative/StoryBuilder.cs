@@ -72,7 +72,8 @@ internal sealed class StoryBuilder
         switch (record.Event)
         {
             case NodeStood:
-                firstStandMs ??= record.UnixMs;
+                // Who stood first may come second into the log, and close the election with a time before that of the other.
+                firstStandMs = Math.Min(firstStandMs ?? record.UnixMs, record.UnixMs);
                 lastAnswerIndex = record.Index;
                 Tell(record);
                 break;

@@ -28,6 +28,18 @@ public sealed class StoryLossTests
     private static LossVerdict Loss(TestCluster cluster) => LeadershipStories.Tell(cluster.State.Events)[0].Loss;
 
     [Fact]
+    public void Stands_that_overtake_each_other_on_their_way_to_the_log_make_no_phase_negative()
+    {
+        TestCluster cluster = Lost();
+        cluster.ClockMs += 100;
+        cluster.Accept(cluster.Stand("c", 900));
+        cluster.ClockMs -= 40;
+        cluster.Accept(cluster.Stand("b", 1000));
+        StoryPhases phases = LeadershipStories.Tell(cluster.State.Events)[0].Phases;
+        Assert.Equal((62, 0), (phases.VacancyToFirstStandMs, phases.FirstStandToElectedMs));
+    }
+
+    [Fact]
     public void In_quorum_mode_it_names_who_had_to_answer_and_who_did()
     {
         TestCluster cluster = Lost(1, "b", "c");
