@@ -88,7 +88,9 @@ internal static class ConfigEndpoints
             await Reply.Text(context, 400, wrong);
             return;
         }
-        if (after is not null && await api.Node.WhyRefusedAsync(after, before, context.RequestAborted) is { } reason)
+        // Versions only grow: one that is over will be refused for that, and whoever reads again gets another result to be judged.
+        bool isLate = expected > 0 && expected < before.Config.Version;
+        if (after is not null && !isLate && await api.Node.WhyRefusedAsync(after, before, context.RequestAborted) is { } reason)
         {
             await Reply.Text(context, 400, reason);
             return;

@@ -181,6 +181,18 @@ public sealed class ConfigEndpointTests
     }
 
     [Fact]
+    public async Task Who_is_too_late_is_told_that_before_what_the_node_has_against_the_change()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        string version = (await api.SendForHeadersAsync("GET", "/config")).Item3.Headers.ETag!.Tag;
+        Assert.Equal(200, (await api.SendAsync("PATCH", "/config", """{"loop_wait":2}""")).Status);
+        api.Node.Refusal = static (_, _) => "not with this server";
+        Assert.Equal(412, (await api.SendAsync("PATCH", "/config", """{"loop_wait":3}""", ("If-Match", version))).Status);
+        // A version to come may be the one in force when the change is applied.
+        Assert.Equal(400, (await api.SendAsync("PATCH", "/config", """{"loop_wait":3}""", ("If-Match", "\"999999\""))).Status);
+    }
+
+    [Fact]
     public async Task If_Match_with_an_old_version_changes_nothing()
     {
         await using ApiFixture api = await ApiFixture.StartAsync();

@@ -3,6 +3,8 @@
 const home = new URL('..', location.href).href;
 let at = home;
 let others = [];
+/** Those of them without PostgreSQL: they cannot check parameters, and refuse changes of them. */
+let witnesses = [];
 /** none: the API asks for no credentials; wanted; given; refused: this address may only read; unknown and asked until the API said so. */
 let account = { is: 'unknown', header: null, why: '' };
 
@@ -51,17 +53,20 @@ const urlOf = peer => new URL(peer.api_url.replace(/\/*$/, '/'), home).href;
 
 function rememberOthers(state) {
   others = Object.values(state.peers).map(urlOf);
+  witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
 }
 
 /**
- * Goes on with another node: one that sees a leader of the Raft group if there is any and, unless only such a one is wanted, else one that answers. Where this page was
+ * Goes on with another node: one that sees a leader of the Raft group if there is any, a witness last, and, unless only such a one is wanted, else one that answers. Where this page was
  * opened by a name that the cluster does not know, its nodes let it read nothing: then a node's own page is opened, which can.
  */
 async function turnToAnother(onlySeeing) {
   const urls = [...new Set([home, ...others])].filter(url => url !== at);
   const status = url => read('patroni', { base: url, patience: 1500 });
   const first = (from, test) => Promise.any(from.map(async url => await test(url) ? url : Promise.reject())).catch(() => null);
-  const next = await first(urls, async url => (await status(url)).raft.leader) ?? (onlySeeing ? null : await first([at, ...urls], status));
+  const sees = async url => (await status(url)).raft.leader;
+  const next = await first(urls.filter(url => !witnesses.includes(url)), sees) ?? await first(urls.filter(url => witnesses.includes(url)), sees)
+    ?? (onlySeeing ? null : await first([at, ...urls], status));
   if (next) {
     const isOther = next !== at;
     at = next;
