@@ -78,7 +78,10 @@ public sealed partial class RunbookTests
             node.SignalAgent(ProcessControl.SigTerm);
             await node.AgentExitAsync();
         }
-        if (verb is "start" or "restart") node.Start();
+        if (verb is not ("start" or "restart")) return;
+        node.Start();
+        // As the unit does, whose type is notify.
+        if (verb == "restart") await Wait.UntilAsync($"{node.Name} to be ready", async () => (await node.GetAsync("/patroni")).Status != 0);
     }
 
     [GeneratedRegex(@"^(patronictl|patroni-raft)( -c \S+)? (list|history|raft status|dr status)\b")]
