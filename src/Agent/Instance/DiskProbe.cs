@@ -63,8 +63,10 @@ public sealed class DiskProbe : IDisposable
     private static (long Free, string Error) Probe(IReadOnlyList<string> where)
     {
         long free = -1;
+        string? probed = null;
         foreach (string directory in where)
         {
+            if (probed is not null && DurableFile.ShareDisk(probed, directory)) continue;
             try
             {
                 // Before the write: one that fails for want of space is a full disk, not a broken one.
@@ -73,6 +75,7 @@ public sealed class DiskProbe : IDisposable
                 using FileStream file = new(Path.Combine(directory, FileName), Options);
                 file.Write(Content);
                 DurableFile.FlushData(file.SafeFileHandle, file.Name);
+                probed = directory;
             }
             catch (DirectoryNotFoundException)
             {

@@ -58,6 +58,10 @@ public static class DurableFile
     /// <exception cref="IOException">It may not be on disk; the message names the path.</exception>
     public static void FlushData(SafeFileHandle file, string path) => Sync(Libc.Fdatasync, file, path);
 
+    /// <summary>Whether two paths lie on one file system; false when that is not known.</summary>
+    public static bool ShareDisk(string one, string other) =>
+        Libc.Identify(one) is { } left && Libc.Identify(other) is { } right && (left.Major, left.Minor) == (right.Major, right.Minor);
+
     private static void Sync(Func<SafeFileHandle, int> call, SafeFileHandle file, string path)
     {
         while (call(file) != 0)
