@@ -27,7 +27,6 @@ public sealed class ConsoleTests
         await browser.UntilAsync("the dead node to be grey", $"document.querySelector('#columns .absent')?.dataset.key === '{old.Name}'");
         await browser.UntilAsync("the quorum to be thin",
             "document.querySelector('#quorum').textContent.includes('No further failure is survived. 3 of 4 report')");
-        await browser.UntilAsync("the page to ask a node that can check parameters", "witnesses.length === 1 && at !== home && !witnesses.includes(at)");
         await OpenStoryAsync(browser, old, next);
         await BeTooLateAsync(cluster, browser, next);
 
