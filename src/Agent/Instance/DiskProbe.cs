@@ -24,7 +24,7 @@ public sealed class DiskProbe : IDisposable
 
     /// <summary>Starts probing.</summary>
     /// <param name="directories">Asked before every probe; none means that there is nothing to probe now.</param>
-    /// <param name="ended">Called after every probe that is not plain (<see cref="DiskProbeResult.IsPlain"/>).</param>
+    /// <param name="ended">Called after every probe that is not plain (<see cref="DiskProbeResult.IsPlain"/>), and those that may end its trouble.</param>
     public DiskProbe(Func<IReadOnlyList<string>> directories, Action ended)
     {
         this.directories = directories;
@@ -40,6 +40,8 @@ public sealed class DiskProbe : IDisposable
 
     private void Run()
     {
+        // Good probes that the loop must not miss: they part two failures, and end trouble.
+        int counted = 0;
         while (!disposed.Wait(Interval))
         {
             IReadOnlyList<string> where = directories();
@@ -56,17 +58,18 @@ public sealed class DiskProbe : IDisposable
                 // It was not asked, and what it said last stands.
                 latest = before;
             }
-            if (!latest.IsPlain) ended();
+            if (!latest.IsPlain) counted = DiskHealth.SuccessesToHealth;
+            else if (counted > 0) counted--;
+            else continue;
+            ended();
         }
     }
 
     private static (long Free, string Error) Probe(IReadOnlyList<string> where)
     {
         long free = -1;
-        string? probed = null;
         foreach (string directory in where)
         {
-            if (probed is not null && DurableFile.ShareDisk(probed, directory)) continue;
             try
             {
                 // Before the write: one that fails for want of space is a full disk, not a broken one.
@@ -75,7 +78,6 @@ public sealed class DiskProbe : IDisposable
                 using FileStream file = new(Path.Combine(directory, FileName), Options);
                 file.Write(Content);
                 DurableFile.FlushData(file.SafeFileHandle, file.Name);
-                probed = directory;
             }
             catch (DirectoryNotFoundException)
             {
