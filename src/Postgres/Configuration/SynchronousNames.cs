@@ -29,16 +29,22 @@ public sealed class SynchronousNames(PostgresSettings settings)
     public void MakeMissing()
     {
         if (File.Exists(FilePath)) return;
+        FileStream made;
         try
         {
-            using FileStream made = new(FilePath,
+            made = new(FilePath,
                 new FileStreamOptions
                 { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = DataDirectory.ModeOfFiles(settings.DataDir) });
-            made.Write(System.Text.Encoding.UTF8.GetBytes(Unmanaged));
         }
         catch (IOException) when (File.Exists(FilePath))
         {
             // The names were set at this very moment.
+            return;
+        }
+        using (made)
+        {
+            made.Write(System.Text.Encoding.UTF8.GetBytes(Unmanaged));
+            DurableFile.Flush(made);
         }
     }
 

@@ -264,8 +264,7 @@ public static partial class AttachedDirectories
             string target = Path.Combine(to, Path.GetFileName(entry));
             if (!Directory.Exists(entry))
             {
-                // Across file systems it is copied.
-                File.Move(entry, target, overwrite: true);
+                DurableFile.Move(entry, target);
                 continue;
             }
             MoveFiles(entry, target);

@@ -58,9 +58,24 @@ public static class DurableFile
     /// <exception cref="IOException">It may not be on disk; the message names the path.</exception>
     public static void FlushData(SafeFileHandle file, string path) => Sync(Libc.Fdatasync, file, path);
 
-    /// <summary>Whether two paths lie on one file system; false when that is not known.</summary>
-    public static bool ShareDisk(string one, string other) =>
-        Libc.Identify(one) is { } left && Libc.Identify(other) is { } right && (left.Major, left.Minor) == (right.Major, right.Minor);
+    /// <summary>Copies a file with its mode, and puts the copy and its name on disk.</summary>
+    /// <exception cref="IOException">The copy may not be whole.</exception>
+    public static void Copy(string from, string to)
+    {
+        File.Copy(from, to, overwrite: true);
+        using (FileStream copy = File.OpenRead(to)) Flush(copy);
+        FsyncDirectory(Path.GetDirectoryName(to)!);
+    }
+
+    /// <summary>Moves a file. To another file system it is copied, and the original goes only when the copy is on disk.</summary>
+    /// <exception cref="IOException">The original is where it was.</exception>
+    public static void Move(string from, string to)
+    {
+        if (Libc.Rename(from, to) == 0) return;
+        if (Libc.LastError is var error and not Libc.EXDEV) throw new IOException($"Cannot move {from} to {to}: {Libc.Describe(error)}", error);
+        Copy(from, to);
+        File.Delete(from);
+    }
 
     private static void Sync(Func<SafeFileHandle, int> call, SafeFileHandle file, string path)
     {

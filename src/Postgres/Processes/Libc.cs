@@ -7,7 +7,7 @@ namespace Patroni.Raft.Postgres.Processes;
 internal static unsafe partial class Libc
 {
     internal const int SigHup = 1, SigInt = 2, SigQuit = 3, SigKill = 9, SigUsr1 = 10, SigPipe = 13, SigTerm = 15, SigStop = 19, SigCont = 18;
-    internal const int ESRCH = 3, EINTR = 4, EPERM = 1, EACCES = 13, ENOENT = 2, ECHILD = 10;
+    internal const int ESRCH = 3, EINTR = 4, EPERM = 1, EACCES = 13, ENOENT = 2, ECHILD = 10, EXDEV = 18;
     internal const int XOk = 1;
     internal const short PollIn = 1;
     internal const int ORdonly = 0, OWronly = 1, OCreat = 0x40, OAppend = 0x400, OCloexec = 0x80000;
@@ -32,6 +32,8 @@ internal static unsafe partial class Libc
     private static partial long Syscall(long number, long a, long b, long c, long d);
     [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial long Rename(long number, long oldDirectory, string from, long newDirectory, string to, long flags);
+    [LibraryImport("libc", EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial int Rename(string from, string to);
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     private static partial int KillCore(int pid, int signal);
     [LibraryImport("libc", EntryPoint = "poll", SetLastError = true)]

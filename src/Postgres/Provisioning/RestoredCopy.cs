@@ -194,7 +194,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         string kept = Note?.KeptAt ?? "";
         if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal) || Path.Exists(kept)) throw new IOException($"the former data cannot be kept at '{kept}'");
         foreach (string file in Directory.EnumerateFiles(DataDir).Where(IsOfNode)) File.Delete(file);
-        foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) File.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
+        foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) DurableFile.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
         mark.Write(DataDir);
         // Its timeline began while it archived nothing, and no later recovery finds its way without the history of its timeline.
         string waiting = Path.Combine(DataDir, "pg_wal", "archive_status"), archives = Path.Combine(inUse, "pg_wal", "archive_status");

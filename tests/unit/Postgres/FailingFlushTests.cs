@@ -28,6 +28,24 @@ public sealed class FailingFlushTests : IDisposable
     }
 
     [Fact]
+    public void What_moves_to_another_file_system_stays_until_it_is_on_disk_there()
+    {
+        string from = Path.Combine("/dev/shm", Path.GetFileName(directory)), to = Path.Combine(directory, "segment");
+        File.WriteAllText(from, "WAL");
+        try
+        {
+            Assert.IsType<IOException>(WhileFlushesFail(Eio, () => Record.Exception(() => DurableFile.Move(from, to))));
+            Assert.True(File.Exists(from));
+            DurableFile.Move(from, to);
+            Assert.Equal((false, "WAL"), (File.Exists(from), File.ReadAllText(to)));
+        }
+        finally
+        {
+            File.Delete(from);
+        }
+    }
+
+    [Fact]
     public void The_copy_of_the_configuration_stays_as_it_was()
     {
         Assert.Null(DynamicConfigurationCache.Write(directory, """{"ttl":30}"""));
@@ -49,6 +67,19 @@ public sealed class FailingFlushTests : IDisposable
         using DiskProbe probe = WhileFlushesFail(Eio, () => new DiskProbe(() => [directory], () => ended.Release()));
         Assert.True(ended.Wait(Patience));
         Assert.Contains(DiskProbe.FileName, probe.Latest.Error);
+    }
+
+    [Fact]
+    public void The_good_probe_after_a_failed_one_is_not_missed()
+    {
+        string blocked = Directory.CreateDirectory(Path.Combine(directory, DiskProbe.FileName)).FullName;
+        using var well = new ManualResetEventSlim();
+        using var probe = new DiskProbe(() => [directory], () =>
+        {
+            if (Directory.Exists(blocked)) Directory.Delete(blocked);
+            else well.Set();
+        });
+        Assert.True(well.Wait(Patience));
     }
 
     [Fact]
