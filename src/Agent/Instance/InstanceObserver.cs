@@ -246,7 +246,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                         row.ReplayLsn ?? default) { SentLsn = row.SentLsn ?? default })],
             };
         int waiting = status.InRecovery ? 0 : ArchiveBacklog.Count(instance.Settings.DataDir);
-        return new(actionNumber, began, directory.Data!, server, status, directory.Control, status.Upstream)
+        return new(actionNumber, began, directory.Data!, server, status, directory.Control, status.Upstream is { } from ? new(from.Host, from.Port) : null)
         {
             ArchiveWaiting = waiting,
             TurnedAway = status is { InRecovery: true, Receiver: not { IsStreaming: true }, PrimaryConninfo.Length: > 0 } ? logRead.Refusal : "",

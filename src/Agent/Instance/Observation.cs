@@ -12,12 +12,10 @@ namespace Patroni.Raft.Agent.Instance;
 /// <param name="Server">The processes.</param>
 /// <param name="Status">PostgreSQL's answer, when it gave one.</param>
 /// <param name="Control">Control data of a stopped instance, or of the last look at one.</param>
-/// <param name="Upstream">Host and port the WAL receiver streams from, when it does.</param>
+/// <param name="Sender">Host and port the WAL receiver streams from, when it does.</param>
 public sealed record Observation(
-    long ActionNumber, long BeganMs, DataView Data, ServerView Server, InstanceStatus? Status, ControlData? Control, (string Host, int Port)? Upstream)
+    long ActionNumber, long BeganMs, DataView Data, ServerView Server, InstanceStatus? Status, ControlData? Control, SenderAddress? Sender)
 {
-    /// <summary><see cref="Upstream"/> as the core takes it.</summary>
-    public SenderAddress? Sender => Upstream is { } from ? new(from.Host, from.Port) : null;
     /// <summary>Whether the directory says durably that this node's agent has managed it.</summary>
     public bool IsManaged { get; init; }
     /// <summary>Whether it is known what the directory says of promotions and of whom it followed; without that nothing may be begun here.</summary>

@@ -21,6 +21,9 @@ internal sealed class ActionSlot(Mailbox mailbox, InstanceObserver observer, Can
     /// <summary>How far the action has come, in its tool's words.</summary>
     public string Progress => progress;
 
+    /// <summary>Whether no action runs, and none has ended since a look began.</summary>
+    public bool IsIdleSince(Observation seen) => running is null && seen.ActionNumber == Number;
+
     public void Tell(string text)
     {
         progress = text;

@@ -68,8 +68,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     /// <summary>Brings a changed configuration, dynamic or local, into force when the core lets it: the look of this turn sees the new one.</summary>
     private void Configure(ClusterState state, Observation seen)
     {
-        bool isBusy = parts.Actions.Running is not null || seen.ActionNumber != parts.Actions.Number;
-        if (core.Step(parts.Configuration.Read(state, seen, isBusy)).Configuration is not { } order) return;
+        if (core.Step(parts.Configuration.Read(state, seen, isBusy: !parts.Actions.IsIdleSince(seen))).Configuration is not { } order) return;
         parts.Configuration.Take(order, state, seen.Data);
         parts.Awaited.Forget();
         if (order.Step != ConfigurationStep.Files) return;

@@ -60,6 +60,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     {
         ClusterState state = applied.State;
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
+        string? watchdogProblem = parts.Watchdog.Problem(state.Settings, now);
         (string bootstrapConfig, string? configProblem) = parts.Configuration.BootstrapConfig(state, seen);
         return new()
         {
@@ -72,7 +73,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             GuardMissingSinceMs = parts.Guard.MissingSinceMs,
             GuardProblem = parts.Guard.Problem,
             Fenced = parts.Guard.Fenced,
-            WatchdogProblem = parts.Watchdog.Problem(state.Settings, now),
+            WatchdogProblem = watchdogProblem,
             Promise = parts.Rounds.Given.Current(state, now),
             Data = seen.Data,
             IsManaged = seen.IsManaged,
@@ -83,7 +84,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Mark = seen.Promotion,
             Followed = seen.Followed,
             Traits = Traits(),
-            Report = Report(state, seen),
+            Report = Report(seen, watchdogFailed: watchdogProblem is not null),
             ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
             BootstrapConfigJson = bootstrapConfig,
             BootstrapConfigProblem = configProblem,
@@ -116,7 +117,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     }
 
     /// <summary>What only this process knows of the node; the core says the rest.</summary>
-    private MemberReport Report(ClusterState state, Observation seen)
+    private MemberReport Report(Observation seen, bool watchdogFailed)
     {
         NodeConfiguration node = voter.Configuration.Current;
         LocalPostgres postgres = node.Postgresql!;
@@ -141,7 +142,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 : parts.Addresses.Problem.Length > 0 ? parts.Addresses.Problem
                 : seen.TurnedAway.Length > 0 ? $"it gets no WAL, because whom it follows turns it away: {seen.TurnedAway}"
                 : voter.Certificates.Trouble,
-            WatchdogFailed = parts.Watchdog.Problem(state.Settings, BootClock.NowMs) is not null,
+            WatchdogFailed = watchdogFailed,
         };
     }
 

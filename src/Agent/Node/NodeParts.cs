@@ -85,8 +85,8 @@ internal sealed class NodeParts : IAsyncDisposable
     public DiskProbe DataProbe { get; }
     public OperatorRequests Requests { get; } = new();
 
-    /// <summary>Whether a look at PostgreSQL began after everything that was done here.</summary>
-    public bool IsFresh(Observation seen) => Actions.Running is null && !Fencing.IsFencing && seen.ActionNumber == Actions.Number;
+    /// <summary>Whether a look at PostgreSQL began after everything that was done here. In this order: a fence that is over has been counted.</summary>
+    public bool IsFresh(Observation seen) => !Fencing.IsFencing && Actions.IsIdleSince(seen);
 
     /// <summary>Tells the history what became of a slot. Once: the log of this node says it too, and nothing depends on it.</summary>
     public void TellSlot(string name, SlotFate? fate)
