@@ -27,6 +27,9 @@ public sealed class ConsoleTests
         await browser.UntilAsync("the dead node to be grey", $"document.querySelector('#columns .absent')?.dataset.key === '{old.Name}'");
         await browser.UntilAsync("the quorum to be thin",
             "document.querySelector('#quorum').textContent.includes('No further failure is survived. 3 of 4 report')");
+        await Wait.UntilAsync("the page to ask a node that can check parameters", () =>
+            browser.Requests.LastOrDefault(static url => url.EndsWith("/state", StringComparison.Ordinal)) is { } last
+            && cluster.DataNodes.Any(node => node != old && last == node.ApiUrl + "/state"));
         await OpenStoryAsync(browser, old, next);
         await BeTooLateAsync(cluster, browser, next);
 
