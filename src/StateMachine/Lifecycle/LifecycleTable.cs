@@ -4,8 +4,8 @@ using Stateless;
 namespace Patroni.Raft.StateMachine;
 
 /// <summary>
-/// A lifecycle as one table. The Stateless machine is built from rows and guards, and decides: a guard says why not, and a trigger without a row has a refusal
-/// of its own.
+/// A lifecycle as one table. The Stateless machine is built from rows and guards, and decides: a guard says why not, a trigger without a row has a refusal
+/// of its own, and the action of a transition yields its row, under whose rule the event is recorded.
 /// </summary>
 /// <typeparam name="TState">States.</typeparam>
 /// <typeparam name="TTrigger">Triggers.</typeparam>
@@ -13,13 +13,12 @@ public sealed class LifecycleTable<TState, TTrigger>
     where TState : struct, Enum
     where TTrigger : struct, Enum
 {
-    private readonly Dictionary<(TState, TTrigger), Transition<TState, TTrigger>> byEdge = [];
     private readonly Dictionary<TTrigger, StateMachine<TState, TTrigger>.TriggerWithParameters<Asked>> triggers = [];
     private readonly StateMachine<TState, TTrigger> machine;
     private readonly Func<TTrigger, Asked, Refusal> withoutRow;
     private readonly Lock gate = new();
     private TState current;
-    private bool isRefused;
+    private Transition<TState, TTrigger>? taken;
 
     /// <summary>Builds the machine.</summary>
     /// <param name="rows">The legal moves.</param>
@@ -31,14 +30,16 @@ public sealed class LifecycleTable<TState, TTrigger>
     {
         (Rows, Guards, this.withoutRow) = (rows, guards, withoutRow);
         machine = new(() => current, state => current = state, FiringMode.Immediate);
-        machine.OnUnhandledTrigger((_, _) => isRefused = true);
+        machine.OnUnhandledTrigger(static (_, _) => { });
         foreach (TTrigger trigger in Enum.GetValues<TTrigger>()) triggers.Add(trigger, machine.SetTriggerParameters<Asked>(trigger));
+        HashSet<(TState, TTrigger)> edges = [];
         foreach (Transition<TState, TTrigger> row in rows)
         {
-            byEdge.Add((row.From, row.Trigger), row);
+            if (!edges.Add((row.From, row.Trigger))) throw new ArgumentException($"{row.Trigger} has two rows from {row.From}.", nameof(rows));
             bool Holds(Asked asked) => RefusalOf(row.Trigger, asked) is null;
             if (row.From.Equals(row.To)) machine.Configure(row.From).PermitReentryIf(triggers[row.Trigger], Holds);
             else machine.Configure(row.From).PermitIf(triggers[row.Trigger], row.To, Holds);
+            machine.Configure(row.To).OnEntryFrom(triggers[row.Trigger], (_, made) => taken = made.Source.Equals(row.From) ? row : taken);
         }
     }
 
@@ -53,9 +54,9 @@ public sealed class LifecycleTable<TState, TTrigger>
     {
         lock (gate)
         {
-            (current, isRefused) = (from, false);
+            (current, taken) = (from, null);
             machine.Fire(triggers[trigger], asked);
-            return isRefused ? (null, RefusalOf(trigger, asked) ?? withoutRow(trigger, asked)) : (byEdge[(from, trigger)], null);
+            return (taken, taken is null ? RefusalOf(trigger, asked) ?? withoutRow(trigger, asked) : null);
         }
     }
 
