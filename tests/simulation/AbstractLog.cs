@@ -186,7 +186,7 @@ internal sealed class AbstractLog(World world)
     /// <summary>Applies; a broken rule of Apply itself is one whose ground is taken out of the state for this one command.</summary>
     private ApplyResult Apply(ClusterState before, CommandEnvelope envelope)
     {
-        bool election = envelope.Command is StandForElection or DeclineElection or CloseElection or RequestFailover or RemovePeer;
+        bool election = envelope.Command is StandForElection or DeclineElection or CloseElection or RequestHandover or RemovePeer;
         ClusterState shown = world.Options.Mutation switch
         {
             Mutation.TopologyNotEnforced when election => before with { FailsafeTopology = before.FailsafeTopology.Clear() },

@@ -66,7 +66,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         yield return Ms(5, 60);
         if (mark is not null && Pg.HasData)
         {
-            Pg.Followed = mark;
+            Pg.FollowMark = mark;
             yield return Ms(1, 10);
         }
         foreach (int pause in AwaitGuard()) yield return pause;
@@ -144,7 +144,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         yield return Ms(5, 80);
         if (mark is not null)
         {
-            Pg.Followed = mark;
+            Pg.FollowMark = mark;
             yield return Ms(1, 10);
         }
         if (Pg.State != Processes.Standby || Pg.IsHung || world.StepFails()) Fail("PostgreSQL does not answer");
@@ -253,10 +253,10 @@ internal sealed class ActionSteps(World world, SimNode node)
             Fail($"{source} does not answer");
             yield break;
         }
-        FollowMark? its = action.FromReplica ? from!.Pg.Followed : null;
+        FollowMark? its = action.FromReplica ? from!.Pg.FollowMark : null;
         Pg.Adopt(from!.Pg.Wal, from.Pg.SystemIdentifier);
         Pg.Sync.CopyFrom(from.Pg.Sync);
-        Pg.Followed = its is not null && its.Epoch < action.Mark!.Epoch ? its : action.Mark;
+        Pg.FollowMark = its is not null && its.Epoch < action.Mark!.Epoch ? its : action.Mark;
         Pg.Control = ControlState.InRecovery;
     }
 
@@ -297,7 +297,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         Pg.Adopt(from.Pg.Wal, from.Pg.SystemIdentifier);
         Pg.IsRuined = hadEnded;
         Pg.Sync.CopyFrom(from.Pg.Sync);
-        Pg.Followed = mark;
+        Pg.FollowMark = mark;
     }
 
     private IEnumerable<int> CopyRemote()
@@ -329,6 +329,6 @@ internal sealed class ActionSteps(World world, SimNode node)
             yield break;
         }
         Pg.Adopt(remote.Wal, remote.SystemIdentifier);
-        Pg.Followed = mark;
+        Pg.FollowMark = mark;
     }
 }

@@ -29,7 +29,7 @@ internal sealed class BrokenRules(World world, SimNode node)
                 view with { Lease = Believe(node.Core.State.Lease.Held) },
             Mutation.MarkCheckOff => view with { Mark = null },
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.
-            Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.Followed?.IsFor(latest) == true) => view with { Followed = null },
+            Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.FollowMark?.IsFor(latest) == true) => view with { FollowMark = null },
             Mutation.RewindBeforeCheckpoint =>
                 view with { State = State.Leadership is Led led && led.Lease.Holder != node.Name ? WithEarlyRewind(led) : State },
             Mutation.RewindRunTwice when view.Data is UnfinishedData unfinished => view with { Data = unfinished with { MustBeCloned = null } },

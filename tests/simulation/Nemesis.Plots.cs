@@ -183,7 +183,7 @@ internal sealed partial class Nemesis
         SimNode[] others = [.. world.Nodes.Where(node => node.HasPostgres && node != primary)];
         SimNode candidate = world.Rng.Pick(others);
         Say($"an operator asks for a switchover to {candidate.Name}");
-        Any().Post(new RequestFailover(FailoverKind.Switchover, null, candidate.Name, null, null));
+        Any().Post(new RequestHandover(HandoverKind.Switchover, null, candidate.Name, null, null));
     }
 
     private void CutOffUntilAnotherIsPromoted()

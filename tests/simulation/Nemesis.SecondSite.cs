@@ -109,7 +109,7 @@ internal sealed partial class Nemesis
     private void LetLeadWhoHasTheEnd()
     {
         if (world.Remote is not { IsWritable: false, TheirEnd: { } end } remote || end.IsPrefixOf(remote.Wal)) return;
-        if (world.Log.State is not { Leader: { } leader, Failover: null, IsStandbyCluster: true }) return;
+        if (world.Log.State is not { Leader: { } leader, Handover: null, IsStandbyCluster: true }) return;
         bool HasEnd(SimNode node) => node.HasPostgres && node.Pg.HasData && end.IsPrefixOf(node.Pg.Wal);
         if (HasEnd(world.NodeOf(leader)!) || world.Nodes.Find(HasEnd) is not { HostUp: true } former) return;
         Say($"an operator takes the standby leader down, so that {former.Name} is elected, which has the end of the demoted cluster");

@@ -278,7 +278,7 @@ internal sealed partial class Nemesis(World world)
         bool loses = failover && world.Options.Synchronous && world.Rng.Chance(0.3);
         Any()
             .Post(
-                new RequestFailover(failover ? FailoverKind.Failover : FailoverKind.Switchover, null, named ? candidate.Name : null, at,
+                new RequestHandover(failover ? HandoverKind.Failover : HandoverKind.Switchover, null, named ? candidate.Name : null, at,
                     at is null ? null : "at")
                 { AcceptsDataLoss = loses });
     }

@@ -274,7 +274,7 @@ internal sealed class Oracle(World world)
         // An operator took the loss for it.
         if (entry.Before.Sync.Leader is null || !entry.Before.Sync.Covers(elected.Winner, world.NodeOf(elected.Winner)!.Pg.Incarnation)) world.Feed.Forget();
         if (entry.Before.Sync.Leader is not null && !entry.Before.Sync.Covers(elected.Winner, world.NodeOf(elected.Winner)!.Pg.Incarnation)
-            && (entry.Before.Failover is { AcceptsDataLoss: true } || entry.Envelope.Command is RequestFailover { AcceptsDataLoss: true }))
+            && (entry.Before.Handover is { AcceptsDataLoss: true } || entry.Envelope.Command is RequestHandover { AcceptsDataLoss: true }))
             world.Commits.Forget();
         if (entry.Before.Vacancy is not { } vacancy) return;
         CommandId id = StandOf(entry, vacancy, elected.Winner);
@@ -358,7 +358,7 @@ internal sealed class Oracle(World world)
             return $"the remote site {(remote.IsWritable ? "writes" : "does not write")}, and the cluster "
                 + $"{(state.IsStandbyCluster ? "follows" : "does not follow")} it";
         if (!led.Checkpointed) return "the leader's checkpoint is not recorded";
-        if (state.Failover is not null) return "a switchover is pending";
+        if (state.Handover is not null) return "a switchover is pending";
         if (WhyNotSynchronous(state) is { } missing) return missing;
         foreach (Member member in state.Members.Values)
             if (member.ScheduledRestart is { } restart) return $"the restart of {member.Name} scheduled for {restart.AtUnixMs - 1_700_000_000_000} is pending";

@@ -44,7 +44,7 @@ internal sealed class PgModel(World world, SimHost host)
     public TimelineId MinRecoveryTimeline { get; set; }
     public bool StandbySignal { get; set; }
     public PromotionMark? Mark { get; set; }
-    public FollowMark? Followed { get; set; }
+    public FollowMark? FollowMark { get; set; }
     /// <summary>Whether nobody has started it since it was initialized.</summary>
     public bool IsUnused { get; private set; }
     /// <summary>Whether its backup_label was lost to a second pg_rewind: recovery begins at the wrong place, and no WAL fits.</summary>
@@ -97,7 +97,7 @@ internal sealed class PgModel(World world, SimHost host)
         SystemIdentifier = systemIdentifier;
         Wal = wal;
         Mark = null;
-        Followed = null;
+        FollowMark = null;
         IsManaged = true;
         IsUnused = false;
         IsRuined = false;
@@ -115,9 +115,9 @@ internal sealed class PgModel(World world, SimHost host)
     /// </summary>
     public void Restore(int lacking)
     {
-        (PromotionMark? mark, FollowMark? followed) = (Mark, Followed);
+        (PromotionMark? mark, FollowMark? followed) = (Mark, FollowMark);
         Adopt(Wal with { Length = Math.Min(Wal.Length, Math.Max(Math.Max(Wal.Branch.Fork + 1, 2), Wal.Length - lacking)) }, SystemIdentifier);
-        (Mark, Followed, IsRestored) = (mark, followed, true);
+        (Mark, FollowMark, IsRestored) = (mark, followed, true);
     }
 
     /// <summary>Whether this life of the directory began with <see cref="Restore"/>.</summary>

@@ -187,7 +187,7 @@ internal sealed class SimNode : SimHost
         CopiedLeader = executor.Running?.CopiedLeader,
         IsOutdated = fencing,
         Mark = Pg.HasData ? Pg.Mark : null,
-        Followed = Pg.HasData ? Pg.Followed : null,
+        FollowMark = Pg.HasData ? Pg.FollowMark : null,
         Traits = Traits,
         Report = report.Now(),
         Slots = Pg.Slots.Look(),

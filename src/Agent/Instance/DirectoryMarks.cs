@@ -16,7 +16,7 @@ public sealed class DirectoryMarks(NodeName self)
     public PromotionMark? Promotion { get; private set; }
 
     /// <summary>The mark of the promotion for which they were last pointed to an upstream; null when there is none.</summary>
-    public FollowMark? Followed { get; private set; }
+    public FollowMark? FollowMark { get; private set; }
 
     /// <summary>Reads both. Only actions write them, so that what was read since the last one holds when they cannot be read now.</summary>
     /// <param name="dataDir">The data directory.</param>
@@ -39,7 +39,7 @@ public sealed class DirectoryMarks(NodeName self)
                 PromotionMarkFileState.Damaged => new(Epoch.None, default),
                 _ => null,
             };
-            Followed = FollowMarkFile.Read(dataDir, self, present.Incarnation);
+            FollowMark = FollowMarkFile.Read(dataDir, self, present.Incarnation);
             Promotion = promotion;
             readAt = (actionNumber, present.Incarnation);
             return true;
@@ -56,6 +56,6 @@ public sealed class DirectoryMarks(NodeName self)
     {
         readAt = null;
         Promotion = null;
-        Followed = null;
+        FollowMark = null;
     }
 }

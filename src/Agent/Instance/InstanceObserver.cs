@@ -103,7 +103,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             IsManaged = directory.IsManaged,
             AreMarksKnown = areKnown,
             Promotion = marks.Promotion,
-            Followed = marks.Followed,
+            FollowMark = marks.FollowMark,
             AreNamesManaged = seen.Status is null ? null : instance.AreNamesManaged,
         };
     }

@@ -23,7 +23,7 @@ public sealed record Observation(
     /// <summary>The mark of the last promotion begun in these data; null when there is none.</summary>
     public PromotionMark? Promotion { get; init; }
     /// <summary>The mark of the promotion for which they were last pointed to an upstream; null when there is none.</summary>
-    public FollowMark? Followed { get; init; }
+    public FollowMark? FollowMark { get; init; }
     /// <summary>Whether the cluster says for whom commits wait; null when that could not be read.</summary>
     public bool? AreNamesManaged { get; init; }
     /// <summary>The last answer of this very postmaster, when it cannot be asked now: what it said then of its WAL is true as a lower bound.</summary>

@@ -82,7 +82,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Server = seen.Server,
             MayBeWritable = parts.Fencing.IsArmed,
             Mark = seen.Promotion,
-            Followed = seen.Followed,
+            FollowMark = seen.FollowMark,
             Traits = Traits(),
             Report = Report(seen, watchdogFailed: watchdogProblem is not null),
             ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),

@@ -25,7 +25,7 @@ internal static class ClusterDocument
         }
         writer.EndArray();
         if (state.Settings.Pause) writer.Key("pause").Boolean(true);
-        if (state.Failover is { ScheduledAtText: { } at } request)
+        if (state.Handover is { ScheduledAtText: { } at } request)
         {
             writer.Key("scheduled_switchover").BeginObject();
             writer.Key("at").Text(at);

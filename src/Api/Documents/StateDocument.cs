@@ -22,7 +22,7 @@ internal static class StateDocument
         writer.Key("config").Raw(state.Config.Json);
         writer.Key("config_version").Number(state.Config.Version);
         writer.Key("failover");
-        WriteFailover(writer, state.Failover);
+        WriteFailover(writer, state.Handover);
         WriteSync(writer, state.Sync);
         writer.Key("sync_set").Raw(JsonSerializer.SerializeToUtf8Bytes(state.Sync, StateJson.Default.SyncState));
         writer.Key("history");
@@ -97,7 +97,7 @@ internal static class StateDocument
             return;
         }
         writer.BeginObject();
-        writer.Key("kind").Text(request.Kind == FailoverKind.Switchover ? "switchover" : "failover");
+        writer.Key("kind").Text(request.Kind == HandoverKind.Switchover ? "switchover" : "failover");
         if (request.Leader is { } leader) writer.Key("leader").Text(leader.Value);
         if (request.Candidate is { } candidate) writer.Key("member").Text(candidate.Value);
         if (request.ScheduledAtText is { } at) writer.Key("scheduled_at").Text(at);

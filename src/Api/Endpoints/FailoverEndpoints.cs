@@ -49,14 +49,14 @@ internal static class FailoverEndpoints
         // Patroni polls twice max(10, loop_wait) times, once a second.
         int seconds = 2 * (int)Math.Max(10, state.Settings.LoopWaitMs / 1000);
         // A promise of failsafe mode, which nobody renews now, is waited for beyond that.
-        FailsafePromise? promise = plan.Command.Kind == FailoverKind.Failover ? api.Node.Snapshot.Promise : null;
+        FailsafePromise? promise = plan.Command.Kind == HandoverKind.Failover ? api.Node.Snapshot.Promise : null;
         if (promise is not null) seconds += (int)Math.Clamp((promise.UntilMs - api.Node.NowMs) / 1000, 0, state.Settings.TtlMs / 1000) + 1;
         ClusterState? decided = await api.Node.WaitForAsync(now => result.Of(now) is not null, TimeSpan.FromSeconds(seconds), context.RequestAborted);
         return decided is null ? result.Unknown(seconds, promise, api.Node.Snapshot.State) : result.Of(api.Observe(decided))!.Value;
     }
 
     /// <summary>The state moved between the checks and the log; the words are those of the checks where they have some.</summary>
-    private static (int Status, string Text) Refusal(Outcome outcome, RequestFailover command, ClusterState state) => outcome.Code switch
+    private static (int Status, string Text) Refusal(Outcome outcome, RequestHandover command, ClusterState state) => outcome.Code switch
     {
         OutcomeCode.UnknownNode => (412, "candidate does not exists"),
         OutcomeCode.NotReady => (412, "leader name does not match"),
@@ -69,12 +69,12 @@ internal static class FailoverEndpoints
     private static async Task Cancel(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
-        if (state.Failover is not { ScheduledAtUnixMs: not null } request)
+        if (state.Handover is not { ScheduledAtUnixMs: not null } request)
         {
             await Reply.Text(context, 404, "no switchover is scheduled");
             return;
         }
-        (Outcome outcome, _) = await api.ProposeAsync(context, new ClearFailover(request.RequestIndex, "deleted by an operator"));
+        (Outcome outcome, _) = await api.ProposeAsync(context, new ClearHandover(request.RequestIndex, "deleted by an operator"));
         if (outcome.IsAccepted) await Reply.Text(context, 200, "scheduled switchover deleted");
         else await Reply.Text(context, 409, outcome.Reason);
     }

@@ -16,7 +16,7 @@ internal sealed record FailoverResult(long RequestIndex, LeaderLease? Before, No
     public (int Status, string Text)? Of(ClusterState state)
     {
         if (state.AppliedIndex < RequestIndex) return null;
-        bool pending = state.Failover?.RequestIndex == RequestIndex;
+        bool pending = state.Handover?.RequestIndex == RequestIndex;
         if (state.Leadership is Led { Lease: var lease } && (Before is null || lease.Epoch > Before.Epoch))
         {
             if (lease.Holder == Before?.Holder) return (503, $"{Title} failed: {lease.Holder} was elected again{Reason(state)}");
@@ -39,7 +39,7 @@ internal sealed record FailoverResult(long RequestIndex, LeaderLease? Before, No
         string text = $"{Title} status unknown after {seconds} seconds; operation may still be in progress";
         if (promise is not null)
             text += $". Failsafe mode: {promise.Holder} had a promise that nobody stands for election while it is primary without quorum, and gets no further one";
-        if (state is { Lease: null, Sync.Quorum: > 0, Failover: not { AcceptsDataLoss: true } })
+        if (state is { Lease: null, Sync.Quorum: > 0, Handover: not { AcceptsDataLoss: true } })
             text += $". Quorum mode: {state.Sync.Quorum} more of the synchronous set must answer without being ahead of the candidate; 'explain' says who did, "
                 + "and --accept-data-loss goes on without them";
         return (503, text);
@@ -55,7 +55,7 @@ internal sealed record FailoverResult(long RequestIndex, LeaderLease? Before, No
     private string Reason(ClusterState state)
     {
         for (int i = state.Events.Length - 1; i >= 0 && state.Events[i].Index >= RequestIndex; i--)
-            if (state.Events[i].Event is FailoverCleared cleared && cleared.RequestIndex == RequestIndex) return $": {cleared.Reason}";
+            if (state.Events[i].Event is HandoverCleared cleared && cleared.RequestIndex == RequestIndex) return $": {cleared.Reason}";
         return "";
     }
 }

@@ -14,7 +14,7 @@ internal abstract record FailoverPlan
     /// <summary>To be proposed.</summary>
     /// <param name="Command">The request.</param>
     /// <param name="Action">switchover or failover, for the words of the answer.</param>
-    public sealed record Accepted(RequestFailover Command, string Action) : FailoverPlan;
+    public sealed record Accepted(RequestHandover Command, string Action) : FailoverPlan;
 }
 
 /// <summary>
@@ -57,8 +57,8 @@ internal static class FailoverRules
         if (switchover && body.AcceptsDataLoss) return new FailoverPlan.Refused(400, "accept_data_loss is for a failover; a switchover loses nothing");
         if (body.Unknown is { } unknown)
             return new FailoverPlan.Refused(400, $"Unknown field '{unknown}'; known are leader, candidate, site, scheduled_at and accept_data_loss.");
-        var command = new RequestFailover(
-            switchover ? FailoverKind.Switchover : FailoverKind.Failover, body.Leader, body.Candidate,
+        var command = new RequestHandover(
+            switchover ? HandoverKind.Switchover : HandoverKind.Failover, body.Leader, body.Candidate,
             schedule?.At.ToUnixTimeMilliseconds(), schedule?.Text)
         { AcceptsDataLoss = body.AcceptsDataLoss };
         return new FailoverPlan.Accepted(command, switchover ? "switchover" : "failover");
@@ -111,7 +111,7 @@ internal static class FailoverRules
         if (member.Report.State != PostgresState.Running) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
         if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;
         // What the election will ask, with this request on the table.
-        ClusterState asked = state with { Failover = new(FailoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
+        ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
         return Fitness.Refusal(asked, member.Name, member.Report.Incarnation) switch
         {
             null => null,

@@ -23,7 +23,7 @@ public static class ReplicatedState
                 AppliedIndex = root.GetProperty("revision").GetInt64(),
                 Config = new(root.GetProperty("config").GetRawText(), root.GetProperty("config_version").GetInt64()),
                 Sync = root.GetProperty("sync_set").Deserialize(StateJson.Default.SyncState)!,
-                Failover = Failover(root.GetProperty("failover")),
+                Handover = Handover(root.GetProperty("failover")),
                 Members = root.GetProperty("members").EnumerateObject()
                     .Select(static member => member.Value.GetProperty("raft").Deserialize(StateJson.Default.Member)!)
                     .ToImmutableSortedDictionary(static member => member.Name, static member => member),
@@ -57,11 +57,11 @@ public static class ReplicatedState
         new(new(peer.Name), peer.Value.GetProperty("raft_address").GetString()!, peer.Value.GetProperty("api_url").GetString()!,
         peer.Value.GetProperty("kind").GetString() == "witness" ? PeerKind.Witness : PeerKind.Data);
 
-    private static HandoverRequest? Failover(JsonElement request)
+    private static HandoverRequest? Handover(JsonElement request)
     {
         if (request.ValueKind != JsonValueKind.Object) return null;
         string? at = Text(request, "scheduled_at");
-        return new(Text(request, "kind") == "failover" ? FailoverKind.Failover : FailoverKind.Switchover, Node(request, "leader"), Node(request, "member"),
+        return new(Text(request, "kind") == "failover" ? HandoverKind.Failover : HandoverKind.Switchover, Node(request, "leader"), Node(request, "member"),
             at is null ? null : DateTimeOffset.Parse(at, System.Globalization.CultureInfo.InvariantCulture).ToUnixTimeMilliseconds(), at,
             request.GetProperty("request").GetInt64());
     }

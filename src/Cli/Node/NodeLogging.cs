@@ -11,7 +11,7 @@ internal sealed partial class NodeLogging : ILoggerProvider
     private static readonly TimeSpan LastWords = TimeSpan.FromSeconds(2);
     private readonly string node;
     private readonly LogFile file;
-    private readonly Outbox<LogLine> queue;
+    private readonly DeliveryQueue<LogLine> queue;
     private volatile LogSettings settings;
 
     /// <summary>Begins to log.</summary>

@@ -15,7 +15,7 @@ public sealed class ServiceManager : IDisposable
 {
     private const int Waiting = 32;
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1), Patience = TimeSpan.FromSeconds(3), LastWords = TimeSpan.FromSeconds(1);
-    private readonly Outbox<string>? outbox;
+    private readonly DeliveryQueue<string>? queue;
     private readonly Lock gate = new();
     private Timer? watch;
     private NodeSnapshot? seen;
@@ -31,7 +31,7 @@ public sealed class ServiceManager : IDisposable
     /// <summary>Speaks by a notifier.</summary>
     public ServiceManager(ISystemdNotifier notifier)
     {
-        if (notifier.IsEnabled) outbox = new("service manager", message => Send(notifier, message), Waiting, LastWords);
+        if (notifier.IsEnabled) queue = new("service manager", message => Send(notifier, message), Waiting, LastWords);
     }
 
     /// <summary>
@@ -42,14 +42,14 @@ public sealed class ServiceManager : IDisposable
     /// <param name="status">What to tell meanwhile.</param>
     public void Awaits(Task others, string status)
     {
-        if (outbox is not null) _ = TellOfAsync(others, status);
+        if (queue is not null) _ = TellOfAsync(others, status);
     }
 
     /// <summary>The API answers: the unit is started. From now on tells what the node is, whenever that changes.</summary>
     public void Follow(INode node)
     {
         Ready(StatusLine.Of(node.Snapshot));
-        if (outbox is not null) watch = new(_ => Look(node), null, LookInterval, LookInterval);
+        if (queue is not null) watch = new(_ => Look(node), null, LookInterval, LookInterval);
     }
 
     /// <summary>The configuration is being read again, until the result is disposed.</summary>
@@ -78,7 +78,7 @@ public sealed class ServiceManager : IDisposable
     public void Dispose()
     {
         watch?.Dispose();
-        outbox?.Dispose();
+        queue?.Dispose();
     }
 
     private async Task TellOfAsync(Task others, string status)
@@ -118,7 +118,7 @@ public sealed class ServiceManager : IDisposable
         }
     }
 
-    private void Tell(string message) => outbox?.Add(message);
+    private void Tell(string message) => queue?.Add(message);
 
     private static void Send(ISystemdNotifier notifier, string message)
     {

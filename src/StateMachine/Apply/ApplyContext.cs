@@ -91,7 +91,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
 
     /// <summary>Moves the wanted switchover or failover and records what happened; the refusal, or null.</summary>
     public Outcome? MoveHandover(HandoverTrigger trigger, HandoverRequest? next, ClusterEvent? happened) =>
-        Change(HandoverLifecycle.Table, HandoverLifecycle.StateOf(State.Failover), trigger, () => State with { Failover = next }, happened);
+        Change(HandoverLifecycle.Table, HandoverLifecycle.StateOf(State.Handover), trigger, () => State with { Handover = next }, happened);
 
     /// <summary>Makes clients wait, or lets them go on, and records what happened; the refusal, or null.</summary>
     public Outcome? MoveClients(ClientTrigger trigger, ClientHold? next, ClusterEvent? happened) =>
@@ -155,7 +155,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
         LeaderElected e => e with { Candidates = Kept(e.Candidates) },
         NodeWithdrew e => e with { Why = Keep(e.Why) },
         InitializationAbandoned e => e with { Why = Keep(e.Why) },
-        FailoverCleared e => e with { Why = Keep(e.Why) },
+        HandoverCleared e => e with { Why = Keep(e.Why) },
         _ => happened,
     };
 

@@ -124,8 +124,8 @@ public static partial class ClusterStateMachine
             rule, new LeaderElected(vacancy.Id, winner.Node, lease.Epoch, result.Verdicts)
             { Unanswered = Unanswered(context.State, vacancy), Follows = context.State.IsStandbyCluster });
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));
-        if (context.State.Failover is { } request && IsSettledBy(request, vacancy, winner.Node))
-            context.MoveHandover(HandoverTrigger.Elect, null, new FailoverCleared(request.RequestIndex, Why.CandidateElected.Of(winner.Node)));
+        if (context.State.Handover is { } request && IsSettledBy(request, vacancy, winner.Node))
+            context.MoveHandover(HandoverTrigger.Elect, null, new HandoverCleared(request.RequestIndex, Why.CandidateElected.Of(winner.Node)));
         return context.Accept();
     }
 

@@ -85,7 +85,7 @@ public static partial class ClusterStateMachine
         if (context.Ask(ClusterTrigger.Wipe) is { } refusal) return refusal;
         string rule = context.Move(ClusterTrigger.Wipe, new Uninitialized());
         RetirePermanentSlots(context, DynamicConfiguration.Default);
-        if (context.State.Failover is not null) context.MoveHandover(HandoverTrigger.Wipe, null, null);
+        if (context.State.Handover is not null) context.MoveHandover(HandoverTrigger.Wipe, null, null);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Wipe, static () => SyncState.None);
         if (context.State.HeldClients is not null) context.MoveClients(ClientTrigger.Wipe, null, null);
         if (context.State.Following is not null) context.MoveFollowing(FollowingTrigger.Wipe, null);

@@ -55,7 +55,7 @@ public static partial class ClusterStateMachine
     }
 
     private static NodeName? WaitingCandidate(ApplyContext context) =>
-        context.State.Failover is { Kind: FailoverKind.Failover, ScheduledAtUnixMs: null } request ? request.Candidate : null;
+        context.State.Handover is { Kind: HandoverKind.Failover, ScheduledAtUnixMs: null } request ? request.Candidate : null;
 
     private static void OpenVacancy(
         ApplyContext context, ClusterTrigger trigger, LeaderLease lease, VacancyReason reason, Grounds why, Lsn shutdownLsn, NodeName? candidate,

@@ -175,8 +175,8 @@ public static partial class ClusterStateMachine
                 () => before with { Standbys = left, Quorum = Math.Min(before.Quorum, left.Length), Version = context.Index });
             context.Record(rule, SetChanged(context.State, before, static _ => SyncReason.Removed));
         }
-        if (context.State.Failover is { } request && (request.Candidate == c.Node || request.Leader == c.Node))
-            context.MoveHandover(HandoverTrigger.Remove, null, new FailoverCleared(request.RequestIndex, Why.NodeRemoved.Of(c.Node)));
+        if (context.State.Handover is { } request && (request.Candidate == c.Node || request.Leader == c.Node))
+            context.MoveHandover(HandoverTrigger.Remove, null, new HandoverCleared(request.RequestIndex, Why.NodeRemoved.Of(c.Node)));
         if (endsTopology) context.MoveFailsafe(FailsafeTrigger.Remove, NoTopology);
         if (context.State.Vacancy is not { } vacancy) return context.Accept();
         context.Move(ClusterTrigger.DropAnswer, new Vacant(vacancy with

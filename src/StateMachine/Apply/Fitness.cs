@@ -35,11 +35,11 @@ public static class Fitness
             : ("election.failsafe", Why.OutsideTopology.Of());
 
     /// <summary>Whether an operator wants this very node to lead, and takes the loss of acknowledged commits for it.</summary>
-    internal static bool AcceptsDataLoss(ClusterState state, NodeName node) => state.Failover is { AcceptsDataLoss: true } && IsWanted(state, node);
+    internal static bool AcceptsDataLoss(ClusterState state, NodeName node) => state.Handover is { AcceptsDataLoss: true } && IsWanted(state, node);
 
     /// <summary>Whether an operator asks for a failover to this very node.</summary>
     internal static bool IsWanted(ClusterState state, NodeName node) =>
-        state.Failover is { Kind: FailoverKind.Failover, Candidate: { } candidate } && candidate == node;
+        state.Handover is { Kind: HandoverKind.Failover, Candidate: { } candidate } && candidate == node;
 
     /// <summary>In synchronous mode only the set and the primary it belongs to may hold every acknowledged commit.</summary>
     private static (string, Grounds)? NotSynchronous(ClusterState state, NodeName node, Incarnation data) =>

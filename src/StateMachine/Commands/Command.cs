@@ -172,8 +172,8 @@ public sealed record ReplaceConfig(string ConfigJson, long ExpectedVersion) : Co
 /// <param name="Candidate">The node to promote, or null.</param>
 /// <param name="ScheduledAtUnixMs">When, in Unix milliseconds; null for at once.</param>
 /// <param name="ScheduledAtText">The time as written; null for at once.</param>
-public sealed record RequestFailover(
-    FailoverKind Kind, NodeName? Leader, NodeName? Candidate, long? ScheduledAtUnixMs, string? ScheduledAtText) : Command
+public sealed record RequestHandover(
+    HandoverKind Kind, NodeName? Leader, NodeName? Candidate, long? ScheduledAtUnixMs, string? ScheduledAtText) : Command
 {
     /// <summary>
     /// Whether a failover may go to a node that misses acknowledged commits (not in the synchronous set). From feature level
@@ -185,7 +185,7 @@ public sealed record RequestFailover(
 /// <summary>Drop a requested switchover or failover.</summary>
 /// <param name="RequestIndex">The request, or 0 for whichever is pending.</param>
 /// <param name="Reason">Why.</param>
-public sealed record ClearFailover(long RequestIndex, string Reason) : Command;
+public sealed record ClearHandover(long RequestIndex, string Reason) : Command;
 
 /// <summary>Schedule a restart of a member's PostgreSQL.</summary>
 /// <param name="Node">The member.</param>

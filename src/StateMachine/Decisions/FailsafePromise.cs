@@ -90,7 +90,7 @@ public static class FailsafePromises
     /// promised before. The primary that relied on promises is fenced before that end, hence there are no two of them.
     /// </summary>
     private static string? WhyEnding(ClusterState state) =>
-        state.Failover is { Kind: FailoverKind.Failover, ScheduledAtUnixMs: null, Candidate: { } candidate }
+        state.Handover is { Kind: HandoverKind.Failover, ScheduledAtUnixMs: null, Candidate: { } candidate }
             ? $"an operator asked for a failover to {candidate}"
             : null;
 

@@ -13,7 +13,7 @@ public static class HandoverRules
     public static NodeName? WhoHasAll(ClusterState state, NodeName leader, Lsn shutdownCheckpoint)
     {
         if (!shutdownCheckpoint.IsValid || state.Leadership is not Led led || led.Lease.Holder != leader) return null;
-        NodeName? only = state.Failover?.Candidate;
+        NodeName? only = state.Handover?.Candidate;
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == leader || (only is { } named && member.Name != named)) continue;

@@ -24,7 +24,7 @@ public static partial class NodeDecisions
         string problem = work.Problem.Length > 0 ? work.Problem
             : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are named, and at most {ClientLifecycle.Capacity} can be"
             : "";
-        if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, new Propose(new ClearFailover(request.RequestIndex, problem)));
+        if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, new Propose(new ClearHandover(request.RequestIndex, problem)));
         if (work.Ready.IsEmpty) return null;
         // An agent that was started again in the meantime asked them anew, and one that did not answer then may do so now.
         if (!isOurs || !work.Ready.All(pooler => hold!.Poolers.Contains(ApplyContext.Brief(pooler))))
@@ -46,7 +46,7 @@ public static partial class NodeDecisions
 
     /// <summary>A failover is wanted whatever clients do, those of a PostgreSQL that hangs come to no end, and nobody writes to a standby cluster.</summary>
     private static bool HoldsClients(NodeView view, HandoverRequest request) =>
-        !view.Traits.Poolers.IsEmpty && view.Server is not ServerUnresponsive && request.Kind == FailoverKind.Switchover && !view.State.IsStandbyCluster
+        !view.Traits.Poolers.IsEmpty && view.Server is not ServerUnresponsive && request.Kind == HandoverKind.Switchover && !view.State.IsStandbyCluster
             && view.State.FeatureLevel >= ClusterStateMachine.ClientsHeldLevel;
 
     /// <summary>

@@ -69,7 +69,7 @@ public static partial class NodeDecisions
     /// login, and what a stopped replica has is read from its files. One connection that broke is no reason for that: who was just adopted follows already.
     /// </summary>
     private static Decision FollowUnasked(NodeView view, Led led, ServerRefusing refusing) =>
-        view.Followed?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
+        view.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
         || TooSoon(view, ActionKind.Stop)
             ? Decision.Wait(NodeRule.FollowRefused, refusing.Reason)
             : Decision.Do(NodeRule.FollowRefusedRestart, $"{refusing.Reason}; it is restarted to follow {led.Lease.Holder}", new RunAction(new StopAction(false)));
@@ -83,7 +83,7 @@ public static partial class NodeDecisions
     {
         if (!data.NeverConsistent && view.NowMs - starting.SinceMs < LongStartMs) return null;
         if (WhyDiverged(view.State, data) is { } reason) return Diverged(view, led, $"{reason}, so it never becomes consistent");
-        return view.Followed?.IsFor(led.Promotion) == true || view.State.Settings.Pause || TooSoon(view, ActionKind.Stop)
+        return view.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || TooSoon(view, ActionKind.Stop)
             ? null
             : Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
                 new RunAction(new StopAction(false)));
@@ -243,13 +243,13 @@ public static partial class NodeDecisions
         if (RaiseLimits(view, standby) is { } raise) return raise;
         NodeName? upstream = Upstream(view, led.Lease.Holder);
         string followed = upstream?.Value ?? "the archive";
-        bool marked = view.Followed is { } before && before.IsFor(latest);
+        bool marked = view.FollowMark is { } before && before.IsFor(latest);
         if (standby.Upstream != upstream || !marked)
         {
             if (TooSoon(view, ActionKind.Follow))
                 return Decision.Wait(NodeRule.FollowRepointFailed, $"pointing to {followed} failed: {AttemptsOf(view, ActionKind.Follow)!.Reason}");
             // What it receives until then may come from a promotion that nobody recorded: nothing more may, before it is looked at and marked anew.
-            if (view.Followed is { } former && !marked && (standby.Upstream is not null || standby.IsStreaming))
+            if (view.FollowMark is { } former && !marked && (standby.Upstream is not null || standby.IsStreaming))
                 return Detach(NodeRule.FollowDetachFirst,
                     $"replication is disconnected before {led.Lease.Holder} is followed under epoch {latest.Epoch}; until now it followed under epoch "
                         + $"{former.Epoch}");
@@ -258,7 +258,7 @@ public static partial class NodeDecisions
             // From the primary to another standby (replicatefrom): nothing that it receives meanwhile is in doubt.
             return marked ? LeaveSetFirst(view, repoint)! : repoint;
         }
-        if (GrowsOld(view.State, view.Followed!) && !TooSoon(view, ActionKind.Follow))
+        if (GrowsOld(view.State, view.FollowMark!) && !TooSoon(view, ActionKind.Follow))
             return Decision.Do(NodeRule.FollowMark, $"following {followed}; the mark of what it follows is written anew", Repoint());
         return Follows(view, led, standby, upstream);
 

@@ -179,12 +179,12 @@ public static partial class NodeDecisions
                 ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL was run as a standby and is stopped, and the cluster is paused")
                 : Release(view, led.Lease, VacancyReason.Shutdown, $"PostgreSQL of {view.Self} was run as a standby; an election decides who is promoted");
         }
-        HandoverRequest? request = view.State.Failover;
+        HandoverRequest? request = view.State.Handover;
         bool handover = request is not null && request.IsDue(view.UnixNowMs) && view.Data is PresentData { IsStandby: false };
         if (handover && SwitchoverRules.Choose(view.State, view.Self, request!, led.Promotion.Timeline, false).Candidate is { } candidate
             && (view.Data is PresentData { ShutDownCleanly: true } || WasKilledInItsStop(view, candidate)))
         {
-            VacancyReason why = request!.Kind == FailoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
+            VacancyReason why = request!.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return Release(view, led.Lease, why, $"{(why == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
         if (FailedHere(view, ActionKind.StartPrimary) || FailedHere(view, ActionKind.Promote) || FailedHere(view, ActionKind.Restart))
@@ -192,7 +192,7 @@ public static partial class NodeDecisions
         if (view.LastAction is { Kind: ActionKind.Stop, Succeeded: false } && request is not null && request.IsDue(view.UnixNowMs))
         {
             return Decision.Do(NodeRule.SwitchoverStopFailed, "the primary did not stop cleanly; it is started again",
-                new Propose(new ClearFailover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.LastAction.Reason}")),
+                new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.LastAction.Reason}")),
                 new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
         }
         bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop, Succeeded: true } stop && stop.Context == ContextOf(view.State);
@@ -256,22 +256,22 @@ public static partial class NodeDecisions
 
     private static Decision? SwitchAway(NodeView view, Led led)
     {
-        if (view.State.Failover is not { } request || !request.IsDue(view.UnixNowMs)) return null;
+        if (view.State.Handover is not { } request || !request.IsDue(view.UnixNowMs)) return null;
         if (request.ScheduledAtUnixMs is { } at)
         {
             if (view.State.Settings.Pause) return null;
             if (Schedules.IsStale(at, view.UnixNowMs, view.State.Settings))
                 return Decision.Do(NodeRule.SwitchoverStale, $"the time {request.ScheduledAtText} of the scheduled switchover passed while it could not be done",
-                    new Propose(new ClearFailover(request.RequestIndex, $"the time {request.ScheduledAtText} passed while it could not be done")));
+                    new Propose(new ClearHandover(request.RequestIndex, $"the time {request.ScheduledAtText} passed while it could not be done")));
         }
         if (request.Leader is { } named && named != view.Self)
             return Decision.Do(NodeRule.SwitchoverOtherLeader, $"the requested switchover names {named} as leader",
-                new Propose(new ClearFailover(request.RequestIndex, $"leader name does not match: {named} is not the leader, {view.Self} is")));
+                new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: {named} is not the leader, {view.Self} is")));
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
         return choice.Candidate is { } candidate
             ? HoldClients(view, request, candidate)
                 ?? Decision.Do(NodeRule.SwitchoverStop, $"switching over to {candidate}: PostgreSQL stops first{ArchiveBacklog(view)}",
                     new RunAction(new StopAction(true) { IsPrepared = HoldsClients(view, request) }))
-            : Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearFailover(request.RequestIndex, choice.Refusal)));
+            : Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
     }
 }

@@ -40,7 +40,7 @@ public static partial class NodeDecisions
     /// </summary>
     private static string? UnknownOrigin(NodeView view)
     {
-        if (view.State.IsStandbyCluster || view.Followed is not { } known || view.State.LatestPromotion is not { } latest || latest.Epoch <= known.Epoch)
+        if (view.State.IsStandbyCluster || view.FollowMark is not { } known || view.State.LatestPromotion is not { } latest || latest.Epoch <= known.Epoch)
             return null;
         // It won and was promoted after it was last pointed to anybody: what it had was looked at when it stood, and what followed is its own.
         if (view.Mark is { } own && own.Epoch > known.Epoch) return null;
@@ -71,7 +71,7 @@ public static partial class NodeDecisions
     /// is, nothing more is received: the same address may soon serve another's.
     /// </summary>
     private static bool ReceivesUnheard(NodeView view) =>
-        view is { Server: StandbyServer { Upstream: not null }, Data: PresentData, Followed: { } known }
+        view is { Server: StandbyServer { Upstream: not null }, Data: PresentData, FollowMark: { } known }
         && NewestTimeline(view.Data, view.Server) > known.Timeline && !view.State.Settings.Pause && !view.State.IsStandbyCluster
         && !TooSoon(view, ActionKind.Follow);
 

@@ -87,10 +87,10 @@ public static partial class NodeDecisions
 
     private static Decision StartStandbyLeader(NodeView view, LeaderLease lease, Led? led)
     {
-        if (led is not null && view.State.Failover is { } request && request.IsDue(view.UnixNowMs)
+        if (led is not null && view.State.Handover is { } request && request.IsDue(view.UnixNowMs)
             && SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is { } candidate)
         {
-            VacancyReason reason = request.Kind == FailoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
+            VacancyReason reason = request.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return Release(view, lease, reason, $"{(reason == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
         // It was stopped for this; pg_rewind compares with what is there by now.
@@ -119,7 +119,7 @@ public static partial class NodeDecisions
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
         if (LeaveTwin(view, standby) is { } left) return SwitchAway(view, led) ?? left;
-        bool marked = view.Followed is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
+        bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
         NodeName remote = RemoteOf(view);
         if (!RemotePrimary.Is(standby.Upstream) && AwaitNewTimeline(view, NewestTimeline(view.Data, standby)) is { } wait)
             return SwitchAway(view, led) ?? wait;
@@ -217,7 +217,7 @@ public static partial class NodeDecisions
             StandbyServer standby => KeepInStandbyCluster(view, led, standby),
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting
-                when view.NowMs - starting.SinceMs >= LongStartMs && view.Followed?.IsFor(led.Promotion) != true && !view.State.Settings.Pause
+                when view.NowMs - starting.SinceMs >= LongStartMs && view.FollowMark?.IsFor(led.Promotion) != true && !view.State.Settings.Pause
                     && !TooSoon(view, ActionKind.Stop) =>
                 Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
@@ -244,7 +244,7 @@ public static partial class NodeDecisions
         if (WhyLeftBehind(view.State, standby.Timeline, standby.ReplayLsn, mayEndThere: true) is { } why) return RewindToRemote(view, why);
         if (RaiseLimits(view, standby) is { } raise) return raise;
         NodeName? upstream = Upstream(view, led.Lease.Holder);
-        bool marked = view.Followed is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
+        bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
         if (standby.Upstream == upstream && marked) return Follows(view, led, standby, upstream);
         return TooSoon(view, ActionKind.Follow)
             ? Decision.Wait(NodeRule.FollowRepointFailed, $"pointing to {upstream?.Value ?? "the archive"} failed: {AttemptsOf(view, ActionKind.Follow)!.Reason}")

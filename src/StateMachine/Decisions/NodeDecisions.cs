@@ -162,7 +162,7 @@ public static partial class NodeDecisions
         : ReceivesUnheard(view)
             ? Detach(
                 NodeRule.RaftDetach,
-                $"it receives timeline {NewestTimeline(view.Data, view.Server)}, was pointed to timeline {view.Followed!.Timeline}, and does not hear from "
+                $"it receives timeline {NewestTimeline(view.Data, view.Server)}, was pointed to timeline {view.FollowMark!.Timeline}, and does not hear from "
                     + $"the group who was promoted")
         : Decision.Wait(NodeRule.RaftCatchingUp, "waiting for a quorum of the Raft group");
 

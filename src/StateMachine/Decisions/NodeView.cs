@@ -79,7 +79,7 @@ public sealed record NodeView
     /// <summary>The durable mark of the last promotion begun in this data directory, or null.</summary>
     public PromotionMark? Mark { get; init; }
     /// <summary>The durable mark of the recorded promotion for which this data directory was last pointed to an upstream, or null.</summary>
-    public FollowMark? Followed { get; init; }
+    public FollowMark? FollowMark { get; init; }
     /// <summary>The node's tags and settings that decisions need.</summary>
     public required NodeTraits Traits { get; init; }
     /// <summary>The disks, as probes found them.</summary>

@@ -73,7 +73,7 @@ public static class RestoreRules
             return $"{state.Leader?.Value ?? "nobody"} leads: only the primary's data are replaced";
         if (state.Following is not null) return "the cluster follows a primary elsewhere; restore the data there";
         if (state.Settings.Pause) return "the cluster is paused, and the other members would not follow; resume it first";
-        if (state.Failover is { } request && request.IsDue(unixNowMs)) return "a switchover is under way";
+        if (state.Handover is { } request && request.IsDue(unixNowMs)) return "a switchover is under way";
         if (data.SystemIdentifier != state.SystemIdentifier)
             return $"the restored data are of system {data.SystemIdentifier}, the cluster is {state.SystemIdentifier}";
         if (data.Timeline <= led.Promotion.Timeline || data.History.IsEmpty)

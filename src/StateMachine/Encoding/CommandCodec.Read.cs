@@ -23,10 +23,10 @@ public static partial class CommandCodec
         CommandTag.ExpireMember => new ExpireMember(r.Node(), r.Int64()),
         CommandTag.PatchConfig => new PatchConfig(r.Text(), r.Int64()),
         CommandTag.ReplaceConfig => new ReplaceConfig(r.Text(), r.Int64()),
-        CommandTag.RequestFailover => new RequestFailover(r.Enum<FailoverKind>(), r.OptionalNode(), r.OptionalNode(), r.OptionalInt64(), r.OptionalText()),
+        CommandTag.RequestFailover => new RequestHandover(r.Enum<HandoverKind>(), r.OptionalNode(), r.OptionalNode(), r.OptionalInt64(), r.OptionalText()),
         CommandTag.RequestLossyFailover =>
-            new RequestFailover(r.Enum<FailoverKind>(), r.OptionalNode(), r.OptionalNode(), r.OptionalInt64(), r.OptionalText()) { AcceptsDataLoss = true },
-        CommandTag.ClearFailover => new ClearFailover(r.Int64(), r.Text()),
+            new RequestHandover(r.Enum<HandoverKind>(), r.OptionalNode(), r.OptionalNode(), r.OptionalInt64(), r.OptionalText()) { AcceptsDataLoss = true },
+        CommandTag.ClearFailover => new ClearHandover(r.Int64(), r.Text()),
         CommandTag.SetSyncState => ReadSync(ref r),
         CommandTag.SetSyncStateWithReasons => ReadSync(ref r) with { Departures = ReadDepartures(ref r) },
         CommandTag.ReportBlocked => new ReportBlocked(r.Epoch(), r.Bool()),

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Patroni.Raft.StateMachine;
 
-/// <summary>Kinds of entries; numbers are part of the wire format.</summary>
+/// <summary>Kinds of entries; numbers are part of the wire format, and names of the refusals that states keep.</summary>
 internal enum CommandTag : byte
 {
     ClaimInitialization = 1, AbandonInitialization, ExpireInitialization, CompleteInitialization,
@@ -43,9 +43,9 @@ public static partial class CommandCodec
         ExpireMember => CommandTag.ExpireMember,
         PatchConfig => CommandTag.PatchConfig,
         ReplaceConfig => CommandTag.ReplaceConfig,
-        RequestFailover { AcceptsDataLoss: true } => CommandTag.RequestLossyFailover,
-        RequestFailover => CommandTag.RequestFailover,
-        ClearFailover => CommandTag.ClearFailover,
+        RequestHandover { AcceptsDataLoss: true } => CommandTag.RequestLossyFailover,
+        RequestHandover => CommandTag.RequestFailover,
+        ClearHandover => CommandTag.ClearFailover,
         SetSyncState { Departures.IsEmpty: false } => CommandTag.SetSyncStateWithReasons,
         SetSyncState => CommandTag.SetSyncState,
         ReportBlocked => CommandTag.ReportBlocked,
@@ -100,10 +100,10 @@ public static partial class CommandCodec
             case ExpireMember c: w.Node(c.Node); w.Int64(c.LastTouchIndex); break;
             case PatchConfig c: w.Text(c.PatchJson); w.Int64(c.ExpectedVersion); break;
             case ReplaceConfig c: w.Text(c.ConfigJson); w.Int64(c.ExpectedVersion); break;
-            case RequestFailover c:
+            case RequestHandover c:
                 w.Byte((byte)c.Kind); w.OptionalNode(c.Leader); w.OptionalNode(c.Candidate); w.OptionalInt64(c.ScheduledAtUnixMs);
                 w.OptionalText(c.ScheduledAtText); break;
-            case ClearFailover c: w.Int64(c.RequestIndex); w.Text(c.Reason); break;
+            case ClearHandover c: w.Int64(c.RequestIndex); w.Text(c.Reason); break;
             case SetSyncState c: WriteSync(w, c); break;
             case ReportBlocked c: w.Epoch(c.Epoch); w.Bool(c.IsBlocked); break;
             case AppendHistory c: WriteHistory(w, c); break;

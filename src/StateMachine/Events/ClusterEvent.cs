@@ -34,8 +34,8 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(MemberChanged), "member_changed")]
 [JsonDerivedType(typeof(MemberWentSilent), "member_went_silent")]
 [JsonDerivedType(typeof(ConfigChanged), "config_changed")]
-[JsonDerivedType(typeof(FailoverRequested), "failover_requested")]
-[JsonDerivedType(typeof(FailoverCleared), "failover_cleared")]
+[JsonDerivedType(typeof(HandoverRequested), "failover_requested")]
+[JsonDerivedType(typeof(HandoverCleared), "failover_cleared")]
 [JsonDerivedType(typeof(RestartScheduled), "restart_scheduled")]
 [JsonDerivedType(typeof(RestartCleared), "restart_cleared")]
 [JsonDerivedType(typeof(SyncStateChanged), "sync_state_changed")]
@@ -237,11 +237,11 @@ public sealed record PledgesWithdrawn(NodeName Node, Epoch Epoch) : ClusterEvent
 public sealed record ConfigChanged(long Version, string Json) : ClusterEvent;
 /// <summary>A switchover or failover was requested.</summary>
 /// <param name="Request">The request.</param>
-public sealed record FailoverRequested(HandoverRequest Request) : ClusterEvent;
+public sealed record HandoverRequested(HandoverRequest Request) : ClusterEvent;
 /// <summary>A request was dropped or fulfilled.</summary>
 /// <param name="RequestIndex">Which.</param>
 /// <param name="Why">Why.</param>
-public sealed record FailoverCleared(long RequestIndex, [property: JsonPropertyName("reason")] Grounds Why) : ClusterEvent
+public sealed record HandoverCleared(long RequestIndex, [property: JsonPropertyName("reason")] Grounds Why) : ClusterEvent
 {
     /// <summary>Why, in words.</summary>
     [JsonIgnore] public string Reason => Why.Sentence;

@@ -51,7 +51,7 @@ public static class ClientLifecycle
                 Guard.For<HoldClients>("the primary asks for it", static (asked, c) =>
                     asked.State.Leadership is Led led && led.Lease.Holder == c.Node ? null : new(OutcomeCode.NotHolder, Why.NotPrimary.Of(c.Node))),
                 Guard.For<HoldClients>("the switchover is under way", static (asked, c) =>
-                    asked.State.Failover is { Kind: FailoverKind.Switchover } request && request.RequestIndex == c.RequestIndex
+                    asked.State.Handover is { Kind: HandoverKind.Switchover } request && request.RequestIndex == c.RequestIndex
                         ? null
                         : new(OutcomeCode.StaleVersion, Why.NoSwitchover.Of(c.RequestIndex))),
                 Guard.For<HoldClients>("poolers are named", static (_, c) =>

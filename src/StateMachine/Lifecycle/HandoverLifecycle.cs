@@ -59,7 +59,7 @@ public static class HandoverLifecycle
             [
                 .. Requests,
                 For("no other is under way while somebody leads", static (state, _) =>
-                    state.Failover is { ScheduledAtUnixMs: null } pending
+                    state.Handover is { ScheduledAtUnixMs: null } pending
                         && (state.Leader is not null || state.FeatureLevel < ClusterStateMachine.LongMemoryLevel)
                         ? UnderWay(pending)
                         : null),
@@ -76,13 +76,13 @@ public static class HandoverLifecycle
         For("the candidate is a member", static (state, c) =>
             c.Candidate is { } wanted && !state.Members.ContainsKey(wanted) ? new(OutcomeCode.UnknownNode, Why.UnknownCandidate.Of(wanted)) : null),
         For("a failover has a candidate and no time", static (_, c) =>
-            c.Kind == FailoverKind.Failover && (c.Candidate is null || c.ScheduledAtUnixMs is not null)
+            c.Kind == HandoverKind.Failover && (c.Candidate is null || c.ScheduledAtUnixMs is not null)
                 ? new(OutcomeCode.Invalid, Why.FailoverNeedsCandidate.Of())
                 : null),
         For("in pause there is a candidate", static (state, c) =>
             c.Candidate is null && state.Settings.Pause ? new(OutcomeCode.RequestConflict, Why.PausedNeedsCandidate.Of()) : null),
         For("a switchover has a leader to switch over from", static (state, c) =>
-            c.Kind == FailoverKind.Switchover && state.Leader is null ? new(OutcomeCode.NotReady, Why.NoLeader.Of()) : null),
+            c.Kind == HandoverKind.Switchover && state.Leader is null ? new(OutcomeCode.NotReady, Why.NoLeader.Of()) : null),
         For("the leader is the one that is named", static (state, c) =>
             c.Leader is { } named && state.Leader is { } leader && named != leader
                 ? new(OutcomeCode.RequestConflict, Why.OtherLeader.Of(leader, named))
@@ -99,16 +99,16 @@ public static class HandoverLifecycle
         _ => HandoverState.Scheduled,
     };
 
-    private static Guard For(string condition, Func<ClusterState, RequestFailover, Refusal?> refuse) =>
-        new(condition, asked => refuse(asked.State, (RequestFailover)asked.Command));
+    private static Guard For(string condition, Func<ClusterState, RequestHandover, Refusal?> refuse) =>
+        new(condition, asked => refuse(asked.State, (RequestHandover)asked.Command));
 
     private static Refusal? IsAnother(Asked asked) =>
-        asked is { State.Failover: { } pending, Command: ClearFailover { RequestIndex: not 0 and var named } } && named != pending.RequestIndex
+        asked is { State.Handover: { } pending, Command: ClearHandover { RequestIndex: not 0 and var named } } && named != pending.RequestIndex
             ? new(OutcomeCode.StaleVersion, Why.OtherHandover.Of(pending.RequestIndex, named))
             : null;
 
     private static Refusal WithoutRow(HandoverTrigger trigger, Asked asked) =>
-        asked.State.Failover is { } pending ? UnderWay(pending) : new(OutcomeCode.RequestConflict, Why.NoHandover.Of());
+        asked.State.Handover is { } pending ? UnderWay(pending) : new(OutcomeCode.RequestConflict, Why.NoHandover.Of());
 
     private static Refusal UnderWay(HandoverRequest pending) =>
         new(OutcomeCode.RequestConflict, Why.HandoverUnderWay.Of(pending.Kind.ToString().ToLowerInvariant(), pending.RequestIndex));

@@ -87,10 +87,10 @@ internal sealed class StoryContext
                 members.UnionWith(e.Unanswered);
                 members.UnionWith(e.Candidates.Select(static verdict => verdict.Node));
                 break;
-            case FailoverRequested:
+            case HandoverRequested:
                 Request = record;
                 break;
-            case FailoverCleared:
+            case HandoverCleared:
                 Request = null;
                 break;
             case VacancyOpened e:

@@ -89,11 +89,11 @@ public static class Situations
 
     private static void AddRequest(ClusterState state, ImmutableArray<EventRecord> events, Led led, ImmutableArray<string>.Builder reasons)
     {
-        if (state.Failover is { } pending) reasons.Add($"pending: {EventSentences.Of(new FailoverRequested(pending))}");
+        if (state.Handover is { } pending) reasons.Add($"pending: {EventSentences.Of(new HandoverRequested(pending))}");
         // Dropped since the promotion, hence not what brought this leader.
         for (int i = events.Length - 1; i >= 0 && events[i].Index > led.Promotion.Index; i--)
         {
-            if (events[i].Event is not FailoverCleared dropped) continue;
+            if (events[i].Event is not HandoverCleared dropped) continue;
             reasons.Add($"the last requested switchover or failover did not happen: {dropped.Reason}");
             return;
         }

@@ -236,7 +236,7 @@ internal sealed class StoryBuilder
     {
         long? vacancy = opening is null ? null : openedMs;
         long? election = electedRecord?.UnixMs;
-        long? asked = request is { Event: FailoverRequested { Request: var wish } } ? Math.Max(request.UnixMs, wish.ScheduledAtUnixMs ?? 0) : null;
+        long? asked = request is { Event: HandoverRequested { Request: var wish } } ? Math.Max(request.UnixMs, wish.ScheduledAtUnixMs ?? 0) : null;
         long? renewed = opening is { Reason: VacancyReason.LeaseExpired, LastRenewalUnixMs: > 0 } expired ? expired.LastRenewalUnixMs : null;
         long? lost = primaryLost?.Opening is { Reason: VacancyReason.LeaseExpired or VacancyReason.StandbysDetached, LastRenewalUnixMs: > 0 } by
             ? by.LastRenewalUnixMs

@@ -178,7 +178,7 @@ public sealed partial class NodeCore
         if (ClientRules.NextMs(view) is { } clients) At(clients);
         if (next.Lease.IsInDoubt) At(now + DoubtIntervalMs);
         if (next.Lease.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);
-        AtUnix(state.Failover?.ScheduledAtUnixMs);
+        AtUnix(state.Handover?.ScheduledAtUnixMs);
         AtUnix(state.Members.GetValueOrDefault(self)?.ScheduledRestart?.AtUnixMs);
         if (seen.LeadsGroup)
         {

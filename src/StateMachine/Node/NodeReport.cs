@@ -62,7 +62,7 @@ internal static class NodeReport
     };
 
     private static bool IsOfKnownOrigin(NodeView world, ServerView server) =>
-        world.State.IsStandbyCluster || NodeDecisions.IsOfKnownOrigin(world.State, world.Followed, world.Data, server);
+        world.State.IsStandbyCluster || NodeDecisions.IsOfKnownOrigin(world.State, world.FollowMark, world.Data, server);
 
     private static PostgresState StateOf(NodeView world, ServerView server, NodeState known)
     {

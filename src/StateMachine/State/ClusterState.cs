@@ -29,7 +29,7 @@ public sealed record ClusterState
     /// <summary>Registered voters, by name.</summary>
     public ImmutableSortedDictionary<NodeName, Peer> Peers { get; init; } = ImmutableSortedDictionary<NodeName, Peer>.Empty;
     /// <summary>A requested switchover or failover; none when nothing is requested.</summary>
-    public HandoverRequest? Failover { get; init; }
+    [JsonPropertyName("failover")] public HandoverRequest? Handover { get; init; }
     /// <summary>The synchronous set.</summary>
     public SyncState Sync { get; init; } = SyncState.None;
     /// <summary>Topology of failsafe mode: member name to API URL.</summary>
@@ -156,7 +156,7 @@ public sealed record ConfigVersion(long Version, long UnixMs, string Json)
 /// <param name="ScheduledAtText">The time as the operator wrote it (ISO 8601 with offset); null for at once.</param>
 /// <param name="RequestIndex">Log index of the request; its identity.</param>
 public sealed record HandoverRequest(
-    FailoverKind Kind, NodeName? Leader, NodeName? Candidate, long? ScheduledAtUnixMs, string? ScheduledAtText, long RequestIndex)
+    HandoverKind Kind, NodeName? Leader, NodeName? Candidate, long? ScheduledAtUnixMs, string? ScheduledAtText, long RequestIndex)
 {
     /// <summary>
     /// Whether a node outside of the synchronous set may lead, with what it has. Left out of snapshots when it is not so, which programs of lower feature
@@ -171,8 +171,8 @@ public sealed record HandoverRequest(
 }
 
 /// <summary>Kinds of requests to move leadership.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<FailoverKind>))]
-public enum FailoverKind
+[JsonConverter(typeof(JsonStringEnumConverter<HandoverKind>))]
+public enum HandoverKind
 {
     /// <summary>From a healthy leader.</summary>
     Switchover,

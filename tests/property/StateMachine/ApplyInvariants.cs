@@ -148,8 +148,8 @@ public sealed class ApplyInvariants
         ClusterState after = result.State;
         Taken.UnionWith(result.Moves);
         Follow<ClusterPhase, ClusterTrigger>(result.Moves, before.Leadership.Phase, after.Leadership.Phase, SameLeadership(before, after));
-        Follow<HandoverState, HandoverTrigger>(result.Moves, HandoverLifecycle.StateOf(before.Failover), HandoverLifecycle.StateOf(after.Failover),
-            before.Failover == after.Failover);
+        Follow<HandoverState, HandoverTrigger>(result.Moves, HandoverLifecycle.StateOf(before.Handover), HandoverLifecycle.StateOf(after.Handover),
+            before.Handover == after.Handover);
         Follow<ClientState, ClientTrigger>(result.Moves, ClientLifecycle.StateOf(before.HeldClients), ClientLifecycle.StateOf(after.HeldClients),
             before.HeldClients == after.HeldClients);
         Follow<FollowingState, FollowingTrigger>(result.Moves, FollowingLifecycle.StateOf(before.Following), FollowingLifecycle.StateOf(after.Following),
@@ -256,7 +256,7 @@ public sealed class ApplyInvariants
         Assert.Null(before.Members[winner.Node].Fence);
         NodeName? narrowed = envelope.Command switch
         {
-            RequestFailover request => request.Candidate,
+            RequestHandover request => request.Candidate,
             RemovePeer removed when removed.Node == vacancy.Candidate => null,
             _ => vacancy.Candidate,
         };
@@ -279,9 +279,9 @@ public sealed class ApplyInvariants
     private static void CheckSynchronous(ClusterState before, Command command, Stand winner, SyncState after)
     {
         bool isCovered = before.Sync.Covers(winner.Node, winner.Incarnation);
-        (bool isLossAccepted, NodeName? candidate) = command is RequestFailover request
+        (bool isLossAccepted, NodeName? candidate) = command is RequestHandover request
             ? (request.AcceptsDataLoss, request.Candidate)
-            : (before.Failover is { AcceptsDataLoss: true }, before.Failover?.Candidate);
+            : (before.Handover is { AcceptsDataLoss: true }, before.Handover?.Candidate);
         Assert.True(isCovered || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
         Assert.True(after.Leader == winner.Node && after.LeaderIncarnation == winner.Incarnation, $"{after} is not that of {winner}");
         if (before.FeatureLevel < ClusterStateMachine.SynchronousLevel || !isCovered)

@@ -128,7 +128,7 @@ public sealed class ApplyProperties
             state => new CompleteInitialization(((Initializing)state.Leadership).Claim.ClaimIndex, a, 77, true, "{}"),
         ];
         var data = new MemberReport { Incarnation = new(5), SystemIdentifier = 77, FeatureLevel = ClusterStateMachine.SupportedFeatureLevel };
-        RequestFailover now = new(FailoverKind.Switchover, a, b, null, null), later = now with { ScheduledAtUnixMs = 5, ScheduledAtText = "at 5" };
+        RequestHandover now = new(HandoverKind.Switchover, a, b, null, null), later = now with { ScheduledAtUnixMs = 5, ScheduledAtText = "at 5" };
         PatchConfig follow = new("""{"standby_cluster":{"host":"far"}}""", 0), leave = new("""{"standby_cluster":null}""", 0);
         Command Renewed(ClusterState state) => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []);
         Func<ClusterState, Command> Demoted(uint timeline) =>
@@ -144,7 +144,7 @@ public sealed class ApplyProperties
         Func<ClusterState, Command> SetOf(NodeName[] standbys, int quorum) =>
             state => new SetSyncState(state.Lease!.Epoch, state.Sync.Version, a, [.. standbys.Select(node => new SyncMember(node, data.Incarnation))], quorum);
         Func<ClusterState, Command> Set(params NodeName[] standbys) => SetOf(standbys, 0);
-        Command Hold(ClusterState state) => new HoldClients(a, state.Failover!.RequestIndex, ["p", "q"], []);
+        Command Hold(ClusterState state) => new HoldClients(a, state.Handover!.RequestIndex, ["p", "q"], []);
         Func<ClusterState, Command> Resumed(string pooler) => state => new ReportResumed(a, state.HeldClients!.Index, pooler);
         Func<ClusterState, Command> Failsafe(params NodeName[] members) => state => new SetFailsafeTopology(state.Lease!.Epoch, state.FailsafeVersion,
             members.ToImmutableSortedDictionary(static node => node, static node => $"http://{node}"));
@@ -214,7 +214,7 @@ public sealed class ApplyProperties
             ],
             [
                 .. synchronous, state => new ExpireLeader(state.Lease!.Epoch, state.Lease.LastRenewalIndex, false),
-                _ => new RequestFailover(FailoverKind.Failover, null, b, null, null), _ => new RequestFailover(FailoverKind.Failover, null, c, null, null),
+                _ => new RequestHandover(HandoverKind.Failover, null, b, null, null), _ => new RequestHandover(HandoverKind.Failover, null, c, null, null),
             ],
             [.. led, _ => later, _ => later, state => new ExpireLeader(state.Lease!.Epoch, state.Lease.LastRenewalIndex, false), _ => new WipeCluster("")],
         }.SelectMany(static story =>

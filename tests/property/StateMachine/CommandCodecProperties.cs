@@ -96,7 +96,7 @@ public sealed class CommandCodecProperties
         [
             "ClaimInitialization", "AbandonInitialization", "ExpireInitialization", "CompleteInitialization", "StandForElection",
             "DeclineElection", "WithdrawFromElection", "CloseElection", "RenewLeader", "ReleaseLeader", "ExpireLeader", "ReportPromoted",
-            "ReportCheckpointed", "TouchMember", "ExpireMember", "PatchConfig", "ReplaceConfig", "RequestFailover", "ClearFailover",
+            "ReportCheckpointed", "TouchMember", "ExpireMember", "PatchConfig", "ReplaceConfig", "RequestHandover", "ClearHandover",
             "SetSyncState", "AppendHistory", "SetFailsafeTopology", "RegisterPeer", "RemovePeer", "RaiseFeatureLevel", "RaiseGeneration",
             "WipeCluster", "ScheduleRestart", "ClearRestart", "ReportFenced", "TellProxy",
         ];

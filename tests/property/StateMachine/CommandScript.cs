@@ -146,8 +146,8 @@ public sealed class ScriptPlayer
         FeatureLevel = pick == 19 ? 1 : ClusterStateMachine.SupportedFeatureLevel,
     };
 
-    private Command Next() => State is { Failover: { Kind: FailoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
-        ? new HoldClients(Holder, State.Failover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
+    private Command Next() => State is { Handover: { Kind: HandoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
+        ? new HoldClients(Holder, State.Handover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
         : OfLeadership();
 
     private Command OfLeadership() => State.Lease is { } lease && State.Following is { } following && Pick(3) == 0 ? OfStandbyCluster(lease, following) : Any();
@@ -183,10 +183,10 @@ public sealed class ScriptPlayer
                 AnyVersion(State.Config.Version)),
         25 => new ReplaceConfig(Rarely ? """{"maximum_lag_on_failover":100}""" : "{}", AnyVersion(State.Config.Version)),
         26 =>
-            new RequestFailover((FailoverKind)Pick(2), Pick(2) == 0 ? null : Holder, Pick(3) == 0 ? null : AnyNode, Pick(3) == 0 ? 5 : null, null)
+            new RequestHandover((HandoverKind)Pick(2), Pick(2) == 0 ? null : Holder, Pick(3) == 0 ? null : AnyNode, Pick(3) == 0 ? 5 : null, null)
             { AcceptsDataLoss = Rarely },
         27 when Pick(4) == 0 => new ReportResumed(AnyNode, (State.HeldClients?.Index ?? 1) - (Rarely ? 1 : 0), State.HeldClients?.Poolers[0] ?? "p"),
-        27 => new ClearFailover(Pick(2) == 0 ? 0 : State.Failover?.RequestIndex ?? 1, "no longer"),
+        27 => new ClearHandover(Pick(2) == 0 ? 0 : State.Handover?.RequestIndex ?? 1, "no longer"),
         28 when Pick(3) == 0 => Pledge(),
         28 when Pick(4) == 0 => new ReportBlocked(AnyEpoch, Pick(2) == 0),
         28 => Sync() with { Departures = Pick(2) == 0 ? [] : [new(AnyNode, (SyncReason)Pick(15))] },

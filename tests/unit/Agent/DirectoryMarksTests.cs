@@ -21,16 +21,16 @@ public sealed class DirectoryMarksTests : IDisposable
         var followed = new FollowMark(new(1, 5), new(2), 9);
         FollowMarkFile.Write(directory, followed, Self, Data.Incarnation);
         Assert.True(marks.Read(directory, Data, 3));
-        Assert.Equal(followed, marks.Followed);
+        Assert.Equal(followed, marks.FollowMark);
 
         // To read a directory as a file fails for root, too.
         string file = Path.Combine(directory, FollowMarkFile.FileName);
         File.Delete(file);
         Directory.CreateDirectory(file);
         Assert.True(marks.Read(directory, Data, 3));
-        Assert.Equal(followed, marks.Followed);
+        Assert.Equal(followed, marks.FollowMark);
         Assert.False(marks.Read(directory, Data, 4));
-        Assert.Null(marks.Followed);
+        Assert.Null(marks.FollowMark);
 
         Assert.True(marks.Read(directory, new NoData(), 4));
         Directory.Delete(file);

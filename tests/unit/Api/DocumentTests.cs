@@ -112,7 +112,7 @@ public sealed class DocumentTests
     public void Cluster_with_a_scheduled_switchover()
     {
         TestCluster cluster = RecordedCluster.Create();
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, new("node0"), new("node1"), 2200478400000, "2039-09-24T12:00:00+00:00"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("node0"), new("node1"), 2200478400000, "2039-09-24T12:00:00+00:00"));
         Assert.Equal(
             Members + """, "scheduled_switchover": {"at": "2039-09-24T12:00:00+00:00", "from": "node0", "to": "node1"}, "scope": "lab"}""",
             ClusterOf(cluster));
@@ -250,7 +250,7 @@ public sealed class DocumentTests
     public void State_has_Patronis_keys_and_the_revision()
     {
         TestCluster cluster = RecordedCluster.Create();
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, new("node0"), new("node1"), 2200478400000, "2039-09-24T12:00:00+00:00"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("node0"), new("node1"), 2200478400000, "2039-09-24T12:00:00+00:00"));
         using JsonDocument state = JsonDocument.Parse(PythonJsonWriter.ToBytes(cluster.State, StateDocument.Write));
         Assert.Equal(
             ["initialize", "leader", "status", "members", "config", "config_version", "failover", "sync", "sync_set", "history", "failsafe", "lifecycle",

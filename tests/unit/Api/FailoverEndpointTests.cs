@@ -115,7 +115,7 @@ public sealed class FailoverEndpointTests
         api.Node.Do(new PatchConfig("""{"synchronous_mode":true}""", 0));
         api.Node.Reaction = command =>
         {
-            if (command is RequestFailover) RecordedCluster.HandOver(api.Node, Node1);
+            if (command is RequestHandover) RecordedCluster.HandOver(api.Node, Node1);
         };
         Assert.Equal((200, "Successfully switched over to \"node1\""),
             await api.SendAsync("POST", "/switchover", """{"leader":"node0","candidate":"node1"}"""));
@@ -133,7 +133,7 @@ public sealed class FailoverEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         api.Node.Reaction = command =>
         {
-            if (command is RequestFailover) RecordedCluster.HandOver(api.Node, Node1);
+            if (command is RequestHandover) RecordedCluster.HandOver(api.Node, Node1);
         };
         Assert.Equal((200, text), await api.SendAsync("POST", path, body));
         Assert.IsType<Led>(api.Node.Cluster.State.Leadership);
@@ -146,7 +146,7 @@ public sealed class FailoverEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         api.Node.Reaction = command =>
         {
-            if (command is not RequestFailover) return;
+            if (command is not RequestHandover) return;
             LeaderLease lease = api.Node.Cluster.Lease;
             api.Node.Do(new ReleaseLeader(lease.Epoch, lease.Holder, VacancyReason.Switchover, "", new(67109256), Node1));
             api.Node.Do(new DeclineElection(api.Node.Cluster.Vacancy.Id, Node1, RecordedCluster.Data(1), "broken"));
@@ -163,7 +163,7 @@ public sealed class FailoverEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         api.Node.Reaction = command =>
         {
-            if (command is RequestFailover) api.Node.Do(new ClearFailover(0, "node1 fell behind"));
+            if (command is RequestHandover) api.Node.Do(new ClearHandover(0, "node1 fell behind"));
         };
         Assert.Equal(
             (503, "Switchover failed: node1 fell behind"),
@@ -177,7 +177,7 @@ public sealed class FailoverEndpointTests
         api.Node.Do(new ExpireLeader(api.Node.Cluster.Lease.Epoch, api.Node.Cluster.Lease.LastRenewalIndex, false));
         api.Node.Reaction = command =>
         {
-            if (command is RequestFailover) RecordedCluster.TakeOver(api.Node, Node2);
+            if (command is RequestHandover) RecordedCluster.TakeOver(api.Node, Node2);
         };
         Assert.Equal((412, "leader name does not match"), await api.SendAsync("POST", "/switchover", """{"leader":"node0","candidate":"node2"}"""));
         Assert.Equal((200, "Successfully failed over to \"node2\""), await api.SendAsync("POST", "/failover", """{"candidate":"node2"}"""));
@@ -194,7 +194,7 @@ public sealed class FailoverEndpointTests
         Assert.Contains(
             """scheduled_switchover": {"at": "2039-09-24T12:00:00+00:00", "from": "node0", "to": "node1"}""",
             (await api.SendAsync("GET", "/cluster")).Text);
-        Assert.Equal(2200478400000, api.Node.Cluster.State.Failover!.ScheduledAtUnixMs);
+        Assert.Equal(2200478400000, api.Node.Cluster.State.Handover!.ScheduledAtUnixMs);
         Assert.Equal((200, "scheduled switchover deleted"), await api.SendAsync("DELETE", "/switchover"));
         Assert.Equal((404, "no switchover is scheduled"), await api.SendAsync("DELETE", "/switchover"));
     }

@@ -51,14 +51,14 @@ public sealed class ExplainTests : IAsyncLifetime
     public void The_state_survives_the_way_through_the_API()
     {
         cluster.Accept(cluster.Sync(0, "node2"));
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, new("node1"), new("node2"), 1_790_000_000_000, "2026-09-21T14:13:20+00:00"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("node1"), new("node2"), 1_790_000_000_000, "2026-09-21T14:13:20+00:00"));
         Publish();
         ClusterState read = ReplicatedState.Parse(api.Answers["GET /state"].Body);
         Assert.Equal(JsonSerializer.Serialize(cluster.State.Leadership, StateJson.Default.Leadership),
             JsonSerializer.Serialize(read.Leadership, StateJson.Default.Leadership));
         Assert.Equal(cluster.State.Members, read.Members);
         Assert.Equal(cluster.State.Peers, read.Peers);
-        Assert.Equal(cluster.State.Failover, read.Failover);
+        Assert.Equal(cluster.State.Handover, read.Handover);
         Assert.True(read.Sync.Contains(new("node2"), TestCluster.Data("node2")));
         Assert.Equal(cluster.State.Settings.TtlMs, read.Settings.TtlMs);
     }

@@ -122,9 +122,9 @@ public sealed class ApplySafetyTests
         cluster.Accept(cluster.Stand("c", 2000));
         cluster.Close();
         Assert.Equal("election.paused", cluster.VerdictOf("c").Rule);
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, new("b"), null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null));
         Assert.Equal(new NodeName("b"), cluster.State.Leader);
-        cluster.Refuse(OutcomeCode.RequestConflict, new RequestFailover(FailoverKind.Switchover, null, null, null, null));
+        cluster.Refuse(OutcomeCode.RequestConflict, new RequestHandover(HandoverKind.Switchover, null, null, null, null));
     }
 
     [Fact]
@@ -324,38 +324,38 @@ public sealed class ApplySafetyTests
     public void Removing_a_node_drops_a_request_that_names_it()
     {
         TestCluster cluster = Led("a", "b", "c");
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, new("a"), new("b"), 1, "then"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("a"), new("b"), 1, "then"));
         cluster.Accept(new RemovePeer(new("b")));
-        Assert.Null(cluster.State.Failover);
+        Assert.Null(cluster.State.Handover);
     }
 
     [Fact]
     public void Nothing_can_be_failed_over_before_there_is_a_cluster()
     {
         TestCluster cluster = Registered("a", "b");
-        cluster.Refuse(OutcomeCode.IllegalTransition, new RequestFailover(FailoverKind.Failover, null, new("b"), null, null));
+        cluster.Refuse(OutcomeCode.IllegalTransition, new RequestHandover(HandoverKind.Failover, null, new("b"), null, null));
     }
 
     [Fact]
     public void A_scheduled_switchover_ends_with_the_leader_it_names()
     {
         TestCluster cluster = Led("a", "b", "c");
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, new("a"), new("c"), 1, "then"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("a"), new("c"), 1, "then"));
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         cluster.Close();
-        Assert.Null(cluster.State.Failover);
+        Assert.Null(cluster.State.Handover);
     }
 
     [Fact]
     public void A_scheduled_switchover_that_names_no_leader_survives_a_failover()
     {
         TestCluster cluster = Led("a", "b", "c");
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, null, new("c"), 1, "then"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, null, new("c"), 1, "then"));
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         cluster.Close();
-        Assert.NotNull(cluster.State.Failover);
+        Assert.NotNull(cluster.State.Handover);
     }
 
     [Theory]

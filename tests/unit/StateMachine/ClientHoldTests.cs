@@ -23,7 +23,7 @@ public sealed class ClientHoldTests
                 new TouchMember(new(name),
                     Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
         cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ClientsHeldLevel));
-        request = cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, null)).Index;
+        request = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
     }
 
     private PoolerWork Prepared => new() { PreparedFor = request, Ready = [Pooler, Other], Routes = ["lb:5000"] };
@@ -78,8 +78,8 @@ public sealed class ClientHoldTests
     public void Where_no_pooler_answers_and_in_a_failover_nobody_is_waited_for()
     {
         Expect("switchover.stop", Primary(new() { PreparedFor = request }));
-        cluster.Accept(new ClearFailover(0, ""));
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new ClearHandover(0, ""));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(Expect("switchover.stop", Primary()).Effects));
     }
 
@@ -157,8 +157,8 @@ public sealed class ClientHoldTests
     public void The_next_switchover_begins_when_the_clients_of_the_last_one_go_on()
     {
         Hold();
-        cluster.Accept(new ClearFailover(0, ""));
-        long next = cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, null)).Index;
+        cluster.Accept(new ClearHandover(0, ""));
+        long next = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
         Expect("switchover.clients-return", Primary());
         Expect("switchover.prepare", Primary() with { NowMs = Now + 15_000, Lease = new(cluster.Lease.Epoch, Now + 20_000, false) });
         cluster.Accept(new HoldClients(A, next, [Pooler], []));
@@ -170,9 +170,9 @@ public sealed class ClientHoldTests
     public void The_next_switchover_asks_nothing_of_a_pooler_that_is_cut_off_and_does_not_forget_it()
     {
         Hold();
-        cluster.Accept(new ClearFailover(0, ""));
+        cluster.Accept(new ClearHandover(0, ""));
         cluster.Accept(new ReportResumed(A, Held.Index, Pooler));
-        long next = cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, null)).Index;
+        long next = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
         NodeView Later() => Primary(new() { PreparedFor = next, Ready = [Pooler] }) with
         {
             NowMs = Now + 15_000,

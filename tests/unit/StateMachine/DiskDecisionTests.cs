@@ -124,7 +124,7 @@ public sealed class DiskDecisionTests
         TestCluster cluster = Led("a", "b", "c");
         var standby = new StandbyServer(new(1), new(1000), new(1000), new("a"), true, []);
         NodeView view = View(cluster, "b", FullData, standby, Data with { Incarnation = TestCluster.Data("b"), IsStandby = true });
-        Assert.Equal("follow.steady", RuleOf(view with { Followed = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State) }));
+        Assert.Equal("follow.steady", RuleOf(view with { FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State) }));
     }
 
     [Fact]
@@ -146,7 +146,7 @@ public sealed class DiskDecisionTests
     {
         TestCluster cluster = Led("a", "b");
         cluster.Accept(new TouchMember(new("b"), Report("b") with { ReplicationState = "streaming", DiskTrouble = "the disk is full" }));
-        var request = new HandoverRequest(FailoverKind.Switchover, new("a"), new NodeName("b"), null, null, 1);
+        var request = new HandoverRequest(HandoverKind.Switchover, new("a"), new NodeName("b"), null, null, 1);
         Assert.Equal("no good candidates have been found: b: the disk is full", SwitchoverRules.Choose(cluster.State, new("a"), request, new(1), true).Refusal);
     }
 }

@@ -335,7 +335,7 @@ public sealed class FailsafeTests
         TestCluster cluster = Enabled("a", "b", "c");
         Epoch epoch = cluster.Lease.Epoch;
         FailsafePromise given = Ask(cluster, epoch).Promise!;
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         Assert.Null(Ask(cluster, epoch, before: given).Promise);
         Assert.Contains("failover to b", Ask(cluster, epoch, before: given).Text);
 

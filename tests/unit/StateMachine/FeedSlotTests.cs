@@ -115,7 +115,7 @@ public sealed class FeedSlotTests
         NodeView lacking = Old(View(cluster, "b")) with
         {
             Data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, End),
-            Followed = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
+            FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
         };
         Decision decision = NodeDecisions.Decide(lacking);
         Assert.Equal("follow.copy-slots", decision.Rule);

@@ -18,7 +18,7 @@ public sealed class FitnessTests
     }
 
     private static SwitchoverChoice Choose(ClusterState state) =>
-        SwitchoverRules.Choose(state, A, new(FailoverKind.Switchover, A, C, null, null, 1), new(1), true);
+        SwitchoverRules.Choose(state, A, new(HandoverKind.Switchover, A, C, null, null, 1), new(1), true);
 
     [Fact]
     public void No_primary_stops_for_a_member_that_the_election_refuses()

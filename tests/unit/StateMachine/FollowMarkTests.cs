@@ -57,7 +57,7 @@ public sealed class FollowMarkTests
         NowMs = Now,
         // The control file lags behind what arrived.
         Data = new PresentData(Data("c"), SystemIdentifier, new(2), true, false, new(1400)) { History = [Fork(1, 1000)], NewestWal = new(newestWal) },
-        Followed = followed,
+        FollowMark = followed,
         Report = Report("c", 2),
     };
 
@@ -295,7 +295,7 @@ public sealed class FollowMarkTests
         decision = NodeDecisions.Decide(view with { Server = new ServerStopped() });
         Assert.Equal("lease.release", decision.Rule);
         // Nor is it started as a primary for a switchover that could not be done.
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null));
         NodeView asked = view with
         {
             Server = new ServerStopped(),

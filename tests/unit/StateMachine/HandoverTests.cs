@@ -30,7 +30,7 @@ public sealed class HandoverTests
     public void A_named_candidate_and_nobody_else_is_waited_for()
     {
         TestCluster cluster = Received(5000, 5001);
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, new("b"), null, ""));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, new("b"), null, ""));
         Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint));
         cluster.Accept(new TouchMember(new("b"), Report("b") with { ReceiveLsn = new(6000) }));
         Assert.Equal("b", HandoverRules.WhoHasAll(cluster.State, A, Checkpoint)?.Value);
@@ -41,17 +41,17 @@ public sealed class HandoverTests
     public void While_nobody_leads_the_newer_failover_counts()
     {
         TestCluster cluster = Led("a", "b", "c").Upgraded();
-        static RequestFailover To(string candidate) => new(FailoverKind.Failover, null, new(candidate), null, null);
+        static RequestHandover To(string candidate) => new(HandoverKind.Failover, null, new(candidate), null, null);
         cluster.Accept(To("b"));
         cluster.Refuse(OutcomeCode.RequestConflict, To("c"));
         cluster.Expire();
         cluster.Accept(cluster.Decline("b"));
         Assert.Null(cluster.Vacancy.Candidate);
         cluster.Accept(To("c"));
-        Assert.Equal("c", cluster.State.Failover?.Candidate?.Value);
+        Assert.Equal("c", cluster.State.Handover?.Candidate?.Value);
         cluster.Accept(cluster.Stand("c", 1000));
         Assert.Equal("c", cluster.State.Leader?.Value);
-        Assert.Null(cluster.State.Failover);
+        Assert.Null(cluster.State.Handover);
     }
 
     [Theory]

@@ -50,7 +50,7 @@ public sealed class HungServerTests
             new TouchMember(new("a"),
                 TestCluster.Report("a") with
                 { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.WriteLsn }));
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, new("a"), null, ""));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("a"), null, ""));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(NodeDecisions.Decide(View(cluster, For(cluster, 1))).Effects));
     }
 

@@ -26,10 +26,10 @@ public sealed class LifecycleDocumentTests
     public void A_command_is_refused_by_its_first_condition_and_then_for_want_of_a_row()
     {
         ClusterState state = TestCluster.Led("a", "b").State;
-        var request = new RequestFailover(FailoverKind.Switchover, null, new("b"), null, null);
-        var pending = new HandoverRequest(FailoverKind.Switchover, null, new("b"), null, null, 5);
+        var request = new RequestHandover(HandoverKind.Switchover, null, new("b"), null, null);
+        var pending = new HandoverRequest(HandoverKind.Switchover, null, new("b"), null, null, 5);
         Assert.Equal(HandoverState.UnderWay, HandoverLifecycle.Table.Fire(HandoverState.None, HandoverTrigger.Request, new(state, request)).Move!.To);
-        Asked again = new(state with { Failover = pending }, request);
+        Asked again = new(state with { Handover = pending }, request);
         Assert.Equal("handover.under-way", HandoverLifecycle.Table.Fire(HandoverState.UnderWay, HandoverTrigger.Request, again).Refusal!.Why.Code);
         Asked unknown = again with { Command = request with { Candidate = new("x") } };
         foreach (HandoverState from in Enum.GetValues<HandoverState>())
@@ -62,7 +62,7 @@ public sealed class LifecycleDocumentTests
         where TState : struct, Enum
         where TTrigger : struct, Enum
     {
-        Asked asked = new(ClusterState.Empty, new ClearFailover(0, ""));
+        Asked asked = new(ClusterState.Empty, new ClearHandover(0, ""));
         foreach (TState from in Enum.GetValues<TState>())
         {
             foreach (TTrigger trigger in Enum.GetValues<TTrigger>())

@@ -175,7 +175,7 @@ public sealed class NodeCoreTests
     public void What_time_alone_cannot_bring_is_not_asked_for_in_a_circle()
     {
         const long soon = 100;
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, null, new("b"), 5_000, "at 5"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, null, new("b"), 5_000, "at 5"));
         cluster.Accept(new ScheduleRestart(A, 5_000, "at 5", RestartConditions.None, null, 1));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Prove(5_000);

@@ -145,7 +145,7 @@ public sealed class NodeModeTests
         cluster.Accept(new SetNodeMode(C, NodeMode.Fence, null));
         Assert.Equal("it was taken into maintenance by ann@desk: new disk", WhyNot(B));
         Assert.Equal("an operator fenced it", WhyNot(C));
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         Assert.Null(WhyNot(B));
     }
 

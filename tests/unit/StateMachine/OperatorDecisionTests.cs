@@ -18,7 +18,7 @@ public sealed class OperatorDecisionTests
 
     private static NodeView Replica(TestCluster cluster) => View(cluster, B, new StandbyServer(new(1), new(1000), new(1000), A, true, [])) with
     {
-        Followed = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
+        FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
     };
 
     private static NodeView View(TestCluster cluster, NodeName self, ServerView server) => cluster.View(self, server) with
@@ -327,7 +327,7 @@ public sealed class OperatorDecisionTests
     {
         TestCluster cluster = Cluster();
         cluster.Accept(new TouchMember(B, TestCluster.Report("b") with { ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, Noon, "noon"));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, Noon, "noon"));
         if (pause) cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         NodeView view = Leader(cluster);
         if (pause) view = view with { Lease = view.Lease! with { Unbounded = true } };
@@ -344,7 +344,7 @@ public sealed class OperatorDecisionTests
         TestCluster cluster = Cluster(config);
         cluster.Accept(new TouchMember(B, TestCluster.Report("b") with { ReplicationState = "streaming", ReceiveLsn = new(1000) }));
         if (synchronous is not null) cluster.Accept(cluster.Sync(0, synchronous));
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         Decision decision = NodeDecisions.Decide(Leader(cluster) with
         {
             Server = new ServerStopped(),

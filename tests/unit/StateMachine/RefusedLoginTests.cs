@@ -45,7 +45,7 @@ public sealed class RefusedLoginTests
             new TouchMember(
                 B, Report("b") with
                 { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.WriteLsn }));
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, ""));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, ""));
         Decision decided = NodeDecisions.Decide(View(cluster, A, Refusing(PostgresRole.Primary)));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(decided.Effects));
     }

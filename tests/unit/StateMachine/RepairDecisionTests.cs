@@ -105,10 +105,10 @@ public sealed class RepairDecisionTests
         FollowMark former = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State);
         FailOver(cluster, 2000);
         NodeView view = View(cluster, Standby with { NeverConsistent = true }, new ServerStarting(1)) with { Self = A };
-        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view with { Followed = former }), "follow.stuck"));
+        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view with { FollowMark = former }), "follow.stuck"));
         Assert.Equal(
             B, Assert.IsType<StartStandbyAction>(
-                Runs(NodeDecisions.Decide(view with { Followed = former, Server = new ServerStopped() }), "follow.start")).Upstream);
+                Runs(NodeDecisions.Decide(view with { FollowMark = former, Server = new ServerStopped() }), "follow.start")).Upstream);
         Assert.Equal("follow.starting", NodeDecisions.Decide(view).Rule);
     }
 

@@ -48,7 +48,7 @@ public sealed class RestoreRulesTests
         TestCluster cluster = TestCluster.Led("a", "b", "c");
         Assert.Contains("system 7", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored with { SystemIdentifier = 7 }));
         Assert.StartsWith("a leads", RestoreRules.WhyNotTaken(cluster.State, B, 0, Restored));
-        cluster.Accept(new RequestFailover(FailoverKind.Switchover, A, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null));
         Assert.Equal("a switchover is under way", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored));
     }
 

@@ -144,9 +144,9 @@ internal sealed class ScenarioRunner
             LeaderPromoted e => $"{e.Promotion.Node} is primary on timeline {e.Promotion.Timeline}, from {e.Promotion.ParentTimeline} at {e.Promotion.ForkLsn}",
             SyncStateChanged e =>
                 $"synchronous set of {e.Sync.Leader}: {string.Join(", ", e.Sync.Standbys.Select(static m => m.Node))}; quorum {e.Sync.Quorum}",
-            FailoverRequested e => $"{e.Request.Kind} to {e.Request.Candidate?.Value ?? "anybody"} requested",
+            HandoverRequested e => $"{e.Request.Kind} to {e.Request.Candidate?.Value ?? "anybody"} requested",
             FailsafeTopologyChanged e => $"failsafe topology {string.Join(", ", e.Members)}",
-            NodeWithdrew or FailoverCleared or InitializationAbandoned => EventSentences.Of(record.Event),
+            NodeWithdrew or HandoverCleared or InitializationAbandoned => EventSentences.Of(record.Event),
             _ => record.Event.ToString(),
         };
         text.Append($"  {record.Rule}: {what}\n");
@@ -206,9 +206,9 @@ internal sealed class ScenarioRunner
                 new SetFailsafeTopology(epoch, args.Number("version", (uint)state.FailsafeVersion),
                     args.Plain.ToImmutableSortedDictionary(static name => new NodeName(name), static name => "http://" + name)),
             "request" =>
-                new RequestFailover(Enum.Parse<FailoverKind>(args.Plain[0], true), TestCluster.Name(args["leader"]), TestCluster.Name(args["candidate"]),
+                new RequestHandover(Enum.Parse<HandoverKind>(args.Plain[0], true), TestCluster.Name(args["leader"]), TestCluster.Name(args["candidate"]),
                     args.Has("scheduled") ? 1 : null, null),
-            "clear" => new ClearFailover(0, "an operator cleared it"),
+            "clear" => new ClearHandover(0, "an operator cleared it"),
             "patch" => new PatchConfig(args["json"]!, args.Number("version", 0)),
             "register" => new RegisterPeer(TestCluster.PeerOf(node.Value) with { Kind = args.Has("witness") ? PeerKind.Witness : PeerKind.Data }),
             "silent" => new ExpireMember(node, state.Members[node].LastTouchIndex),

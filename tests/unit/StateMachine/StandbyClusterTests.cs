@@ -181,7 +181,7 @@ public sealed class StandbyClusterTests
         Assert.Equal("standby.history", NodeDecisions.Decide(View(A, Held(A, 4, 2000), Standby(4, 2200, RemotePrimary.Name))).Rule);
         cluster.Accept(CommandOf(NodeDecisions.Decide(View(A, Held(A, 4, 2000), Standby(4, 2200, RemotePrimary.Name, Fork(1, 2100), Fork(3, 2150))))));
         Assert.Equal((new TimelineId(4), 2), (cluster.State.LatestPromotion!.Timeline, cluster.State.History.Length));
-        Decision behind = NodeDecisions.Decide(View(B, Held(B, 1, 2000), Standby(1, 2050, A)) with { Followed = new(new(1, 1), new(1), 0) });
+        Decision behind = NodeDecisions.Decide(View(B, Held(B, 1, 2000), Standby(1, 2050, A)) with { FollowMark = new(new(1, 1), new(1), 0) });
         Assert.Equal(A, Assert.IsType<FollowAction>(ActionOf(behind)).Upstream);
         Assert.Equal("follow.steady", NodeDecisions.Decide(View(B, Held(B, 4, 2000), Standby(4, 2200, A))).Rule);
     }
@@ -308,7 +308,7 @@ public sealed class StandbyClusterTests
                     State = state,
                     Lease = leads ? new(state.Lease!.Epoch, Now + 5000, false) : null,
                     RenewedEpoch = leads ? state.Lease!.Epoch : default,
-                    Followed = followed,
+                    FollowMark = followed,
                     Mark = mark,
                     Traits = new() { RemoveDataOnRewindFailure = true, RemoveDataOnDivergedTimelines = true, UsePgRewind = last != 2120 },
                 };
@@ -346,8 +346,8 @@ public sealed class StandbyClusterTests
 
         // The timelines that came from the other site meanwhile are no reason to doubt anybody.
         Assert.Equal("follow.start",
-            NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { Followed = followed with { Timeline = new(1) } }).Rule);
-        Assert.Equal("follow.start", NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { Followed = new(new(1, 8), new(1), 0) }).Rule);
+            NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { FollowMark = followed with { Timeline = new(1) } }).Rule);
+        Assert.Equal("follow.start", NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { FollowMark = new(new(1, 8), new(1), 0) }).Rule);
     }
 
     /// <summary>
@@ -372,7 +372,7 @@ public sealed class StandbyClusterTests
         cluster.Promote(5, 4, 2200);
 
         NodeView back = View(A, Held(A, 5, 2300) with { NewestWal = new(5), History = [Fork(1, 2100), Fork(4, 2200)] }, new ServerStopped()) with
-        { Followed = followed };
+        { FollowMark = followed };
         Assert.Equal("rejoin.clone", NodeDecisions.Decide(back).Rule);
         Assert.Equal("follow.start", NodeDecisions.Decide(back with { Data = Held(A, 4, 2200) with { NewestWal = new(4) } }).Rule);
     }
@@ -585,7 +585,7 @@ public sealed class StandbyClusterTests
         cluster.Accept(cluster.Stand("b", 2300));
         cluster.Promote(2, 1, 2300);
         Assert.Equal("rejoin.clone",
-            NodeDecisions.Decide(View(C, Held(C, 2, 2400) with { NewestWal = new(2) }, new ServerStopped()) with { Followed = followed }).Rule);
+            NodeDecisions.Decide(View(C, Held(C, 2, 2400) with { NewestWal = new(2) }, new ServerStopped()) with { FollowMark = followed }).Rule);
     }
 
     [Theory]

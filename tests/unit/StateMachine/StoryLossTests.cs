@@ -20,7 +20,7 @@ public sealed class StoryLossTests
 
     private static void Force(TestCluster cluster, string name, ulong end, Incarnation? data = null)
     {
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, new(name), null, null) { AcceptsDataLoss = true });
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new(name), null, null) { AcceptsDataLoss = true });
         cluster.Accept(cluster.Stand(name, end, incarnation: data));
         Assert.Equal(new NodeName(name), cluster.State.Leader);
     }
@@ -57,7 +57,7 @@ public sealed class StoryLossTests
         Assert.Contains(Situations.Of(cluster.State, cluster.State.Events, [], cluster.NowMs).Reasons,
             static reason => reason.StartsWith("synchronous mode: only a, b, c can be elected, a standby when 1 of", StringComparison.Ordinal));
         Assert.Contains("--accept-data-loss", new FailoverResult(1, null, new("b"), "failover").Unknown(20, null, cluster.State).Text);
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, new("b"), null, null) { AcceptsDataLoss = true });
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null) { AcceptsDataLoss = true });
         Assert.Contains(LeadershipStories.Tell(cluster.State.Events)[0].Steps, static step => step.Sentence.Contains("accepting the loss"));
     }
 

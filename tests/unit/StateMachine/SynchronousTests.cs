@@ -84,20 +84,20 @@ public sealed class SynchronousTests
     {
         TestCluster cluster = With(0, "b");
         Assert.NotNull(Fitness.Refusal(cluster.State, C, TestCluster.Data("c")));
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, C, null, null) { AcceptsDataLoss = true });
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, C, null, null) { AcceptsDataLoss = true });
         Assert.Null(Fitness.Refusal(cluster.State, C, TestCluster.Data("c")));
         cluster.Expire();
         cluster.Accept(cluster.Stand("c", 500));
         Assert.Equal(C, cluster.State.Leader);
         Assert.Empty(cluster.State.Sync.Standbys);
-        cluster.Refuse(OutcomeCode.Invalid, new RequestFailover(FailoverKind.Switchover, C, B, null, null) { AcceptsDataLoss = true });
+        cluster.Refuse(OutcomeCode.Invalid, new RequestHandover(HandoverKind.Switchover, C, B, null, null) { AcceptsDataLoss = true });
     }
 
     [Fact]
     public void A_named_candidate_waits_for_those_who_must_confirm_what_it_has()
     {
         TestCluster cluster = With(1, "b", "c");
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Null(cluster.State.Leader);
@@ -143,7 +143,7 @@ public sealed class SynchronousTests
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         cluster.Expire();
         Assert.Equal("pause.no-election", NodeDecisions.Decide(Asked(cluster)).Rule);
-        cluster.Accept(new RequestFailover(FailoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Null(cluster.State.Leader);
         cluster.Accept(StandOf(Asked(cluster)));

@@ -181,7 +181,7 @@ internal sealed class TestCluster
 
     /// <summary>Where the log tells that the node's WAL came from.</summary>
     public static NodeView Marked(NodeView view) =>
-        view with { Followed = view.State.LatestPromotion is { } latest ? FollowMark.Of(latest, view.State) : null };
+        view with { FollowMark = view.State.LatestPromotion is { } latest ? FollowMark.Of(latest, view.State) : null };
 
     /// <summary>The verdict on a node in the newest election, won or fruitless.</summary>
     public CandidateVerdict VerdictOf(string name)

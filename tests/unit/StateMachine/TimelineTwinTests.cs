@@ -27,7 +27,7 @@ public sealed class TimelineTwinTests
         IsManaged = true,
         Lease = new(cluster.Lease.Epoch, Now + 5000, false),
         RenewedEpoch = cluster.Lease.Epoch,
-        Followed = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
+        FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
         Remote = new(SystemIdentifier, new(2), new(9000), [Fork(1, 2100)], true, cluster.Lease.Epoch, Now - 10) { IsTwin = isTwin },
     };
 

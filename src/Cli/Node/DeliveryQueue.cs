@@ -8,7 +8,7 @@ namespace Patroni.Raft.Cli.Node;
 /// a thread of its own delivers, and what does not fit meanwhile is lost and counted, as in Patroni (<c>log.max_queue_size</c>).
 /// </summary>
 /// <typeparam name="T">A message.</typeparam>
-internal sealed class Outbox<T> : IDisposable
+internal sealed class DeliveryQueue<T> : IDisposable
 {
     private readonly BlockingCollection<T> messages = [];
     private readonly Thread deliverer;
@@ -20,7 +20,7 @@ internal sealed class Outbox<T> : IDisposable
     /// <param name="deliver">Delivers one message; it must not throw.</param>
     /// <param name="size">Messages kept at most.</param>
     /// <param name="lastWords">How long the end waits for what is left.</param>
-    public Outbox(string name, Action<T> deliver, int size, TimeSpan lastWords)
+    public DeliveryQueue(string name, Action<T> deliver, int size, TimeSpan lastWords)
     {
         Size = size;
         this.lastWords = lastWords;

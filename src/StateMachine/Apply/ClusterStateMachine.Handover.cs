@@ -2,14 +2,14 @@ namespace Patroni.Raft.StateMachine;
 
 public static partial class ClusterStateMachine
 {
-    private static Outcome RequestFailover(ApplyContext context, RequestFailover c)
+    private static Outcome RequestHandover(ApplyContext context, RequestHandover c)
     {
-        if (c.AcceptsDataLoss && (c.Kind != FailoverKind.Failover || context.State.FeatureLevel < SynchronousLevel))
+        if (c.AcceptsDataLoss && (c.Kind != HandoverKind.Failover || context.State.FeatureLevel < SynchronousLevel))
             return context.Reject(OutcomeCode.Invalid, Why.LossNeedsFailover.Of(SynchronousLevel, context.State.FeatureLevel));
         var request = new HandoverRequest(c.Kind, c.Leader, c.Candidate, c.ScheduledAtUnixMs, c.ScheduledAtText, context.Index)
         { AcceptsDataLoss = c.AcceptsDataLoss };
         HandoverTrigger trigger = c.ScheduledAtUnixMs is null ? HandoverTrigger.Request : HandoverTrigger.Schedule;
-        if (context.MoveHandover(trigger, request, new FailoverRequested(request)) is { } refusal) return refusal;
+        if (context.MoveHandover(trigger, request, new HandoverRequested(request)) is { } refusal) return refusal;
         if (c.ScheduledAtUnixMs is null && context.State.Vacancy is { } vacancy && c.Candidate is { } candidate)
         {
             context.Move(ClusterTrigger.NameCandidate, new Vacant(vacancy with { Candidate = candidate }));
@@ -18,9 +18,9 @@ public static partial class ClusterStateMachine
         return context.Accept();
     }
 
-    private static Outcome ClearFailover(ApplyContext context, ClearFailover c)
+    private static Outcome ClearHandover(ApplyContext context, ClearHandover c)
     {
-        long cleared = context.State.Failover?.RequestIndex ?? 0;
-        return context.MoveHandover(HandoverTrigger.Clear, null, new FailoverCleared(cleared, Grounds.Said(ApplyContext.Brief(c.Reason)))) ?? context.Accept();
+        long cleared = context.State.Handover?.RequestIndex ?? 0;
+        return context.MoveHandover(HandoverTrigger.Clear, null, new HandoverCleared(cleared, Grounds.Said(ApplyContext.Brief(c.Reason)))) ?? context.Accept();
     }
 }
