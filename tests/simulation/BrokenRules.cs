@@ -63,6 +63,8 @@ internal sealed class BrokenRules(World world, SimNode node)
                         RaftLeaderDuties.Decide(node.Name, bounded, seen.Clock, seen.World.NowMs, seen.StartedMs, seen.World.Promise)
                         .Where(static duty => duty.Command is ExpireLeader).Select(duty => new Proposal(node.NextId(), duty.Command, false))),
                 };
+            case Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent:
+                return output with { First = output.First.RemoveAll(static first => first is SetArming { IsArmed: true }) };
             case Mutation.AbsentMembersKept:
                 return output with { Proposals = output.Proposals.RemoveAll(static proposal => proposal.Command is ReleaseMemberSlot) };
             case Mutation.SyncRemovalReversed:
@@ -72,6 +74,9 @@ internal sealed class BrokenRules(World world, SimNode node)
                 return output;
         }
     }
+
+    /// <summary>What the node says when an action begins, without the arming.</summary>
+    public NodeOutput Begin(NodeOutput output) => world.Breaks(Mutation.ArmedByObservation) ? output with { First = [] } : output;
 
     private ConfigDocument WithoutIgnoredSlots() =>
         unguarded?.Version == State.Config.Version

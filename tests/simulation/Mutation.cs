@@ -115,6 +115,8 @@ internal enum Mutation
     /// The primary changes the set after a pledge, which outlives a renewal too, and whoever pledged for the former set counts in the new one.
     /// </summary>
     SetChangedAfterPledge,
+    /// <summary><c>/primary</c> offers a primary that can acknowledge nothing any more, until its lease ends.</summary>
+    SilencedPrimaryOffered,
     /// <summary>Addresses are taken with the promotion although the lease of the former primary was not waited for.</summary>
     FormerLeaseIgnored,
 

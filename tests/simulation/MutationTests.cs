@@ -58,6 +58,7 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.CopiesMovedToEnd, Plot.Copies, ["v"]),
         (Mutation.PledgeTooFew, Plot.Pledges, ["f"]),
         (Mutation.SetChangedAfterPledge, Plot.Pledges, ["f"]),
+        (Mutation.SilencedPrimaryOffered, Plot.Pledges, ["a"]),
         (Mutation.FormerLeaseIgnored, Plot.Pledges, ["u"]),
         (Mutation.RemoteTimelineDoubted, Plot.SecondSite, ["o"]),
         (Mutation.StandbyLeaderPromoted, Plot.SecondSite, ["n"]),

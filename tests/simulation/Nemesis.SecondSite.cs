@@ -64,7 +64,8 @@ internal sealed partial class Nemesis
 
     /// <summary>Whether the standby leader says that it is on a timeline which the demoted site has lost.</summary>
     private bool AsksForPrimary(RemoteSite remote) =>
-        world.Log.State.Leader is { } leader && world.NodeOf(leader) is { LastDecision.Rule.Id: "standby.diverged", Pg.HasData: true } node
+        world.Log.State.Leader is { } leader && world.NodeOf(leader) is { Pg.HasData: true } node
+        && node.LastDecision?.Rule == NodeRule.All["standby.diverged"]
         && node.Pg.Wal.Timeline < remote.Wal.Timeline && !remote.Wal.Branch.History.Any(fork => fork.Timeline == node.Pg.Wal.Timeline);
 
     /// <summary>This cluster is demoted; when the remote site has come to its end, that one is promoted.</summary>
@@ -96,7 +97,7 @@ internal sealed partial class Nemesis
     {
         foreach (SimNode node in world.Nodes)
         {
-            if (node.LastDecision?.Rule != "standby.unrecorded" || node.Request != NodeRequest.None) continue;
+            if (node.LastDecision?.Rule != NodeRule.All["standby.unrecorded"] || node.Request != NodeRequest.None) continue;
             Say($"an operator reinitializes {node.Name}, as it asks for");
             node.Request = NodeRequest.Reinitialize;
             node.Wake();

@@ -73,7 +73,7 @@ internal sealed class Oracle(World world)
     /// <summary>(o): no data of a standby cluster are removed but by an operator's wish.</summary>
     public void CheckKept(SimNode node)
     {
-        if (world.Remote is null || !node.Pg.HasData || !node.State.IsStandbyCluster || node.LastDecision?.Rule == "operator.reinitialize") return;
+        if (world.Remote is null || !node.Pg.HasData || !node.State.IsStandbyCluster || node.LastDecision?.Rule == NodeRule.All["operator.reinitialize"]) return;
         throw new InvariantViolation("o", $"{node.Name} loses {node.Pg.Wal} ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})");
     }
 
@@ -373,7 +373,10 @@ internal sealed class Oracle(World world)
             if (StatesItsReason(node)) continue;
             if (node.Pg is not { State: Processes.Standby, IsStreaming: true })
                 return $"{node.Name} does not stream ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})";
-            if (node.LastDecision?.Rule != "follow.steady") return $"{node.Name} is not settled ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})";
+            if (node.LastDecision?.Rule != NodeRule.All["follow.steady"])
+                return $"{node.Name} is not settled ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})";
+            // Cut off together with the former primary, it is at rest as far as it knows.
+            if (node.State.Lease?.Epoch != led.Lease.Epoch) return $"{node.Name} has not heard that {leader.Name} leads";
             CheckFollows(node, leader);
         }
         return world.Nodes.Where(node => node.HasPostgres && node.AgentUp && !StatesItsReason(node)).Select(node => node.Pg.Slots.WhyNotWhole(state))
@@ -397,5 +400,5 @@ internal sealed class Oracle(World world)
 
     /// <summary>A node that waits for a human and says so is whole enough: its configuration forbids to repair it.</summary>
     private static bool StatesItsReason(SimNode node) =>
-        node.LastDecision?.Rule == "rejoin.diverged" && !node.Traits.UsePgRewind && !node.Traits.RemoveDataOnDivergedTimelines;
+        node.LastDecision?.Rule == NodeRule.All["rejoin.diverged"] && !node.Traits.UsePgRewind && !node.Traits.RemoveDataOnDivergedTimelines;
 }

@@ -22,6 +22,7 @@ internal sealed class SimNode : SimHost
     private readonly SelfReport report;
     private bool turnDue;
     private bool fencing;
+    private bool isSilenced;
     private int timer;
     private long startedMs;
     private long? shutdownAtMs;
@@ -66,7 +67,7 @@ internal sealed class SimNode : SimHost
 
     /// <summary>What <c>/primary</c> answers now, from the agent's last knowledge.</summary>
     public bool AnswersAsPrimary =>
-        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && CanAcknowledge && State.Leadership is Led { Lease: var lease }
+        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && !isSilenced && State.Leadership is Led { Lease: var lease }
             && Held is { } held
         && (world.Breaks(Mutation.PrimaryAnsweredPastDeadline)
             ? lease.Holder == Name
@@ -75,11 +76,6 @@ internal sealed class SimNode : SimHost
     /// <summary>What <c>/primary</c> looks at: the core's doubt, and whether its next turn will doubt.</summary>
     private bool IsInDoubt =>
         !world.Breaks(Mutation.ClocksNotCompared) && (Core.State.Lease.IsInDoubt || Core.State.Clocks.HasJumped(LocalMs, WallClock, State.Settings.TtlMs));
-
-    /// <summary>Where failover does not wait for the lease, <c>/primary</c> says so only while as many standbys are connected as commits wait for.</summary>
-    private bool CanAcknowledge =>
-        !State.Settings.SynchronousFastFailover
-            || (Pg.Server(0) is PrimaryServer server && PledgeRules.CanAcknowledge(new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged), server));
 
     protected override bool IsBusy => executor.Running is not null || fencing;
 
@@ -90,7 +86,7 @@ internal sealed class SimNode : SimHost
         BeginLife();
         turnDue = fencing = ShutdownRequested = false;
         Request = NodeRequest.None;
-        LastDecision = null;
+        (LastDecision, isSilenced) = (null, true);
         inFlight.Clear();
         Proposer = world.Rng.Next() >> 1;
         sequence = 0;
@@ -135,9 +131,10 @@ internal sealed class SimNode : SimHost
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
+        isSilenced = PledgeRules.IsSilenced(output.View!) && !world.Breaks(Mutation.SilencedPrimaryOffered);
         marks.Keep(output.Mark);
         output = Broken.Say(seen, output);
-        awaited.Keep(output.View!.FeedStandbys);
+        if (output.Awaited is { } standbys) awaited.Keep(standbys);
         Guard.Address(output.Addresses);
         Carry(output);
         if (output.Asks is { } asks) Promises.Ask(asks);
@@ -218,8 +215,6 @@ internal sealed class SimNode : SimHost
     {
         switch (first)
         {
-            case SetArming { IsArmed: true } when !Log.IsCurrent && world.Breaks(Mutation.ArmedOnlyWhenCurrent):
-                return true;
             case SetArming arming:
                 Arm(arming.IsArmed);
                 return true;
@@ -339,8 +334,8 @@ internal sealed class SimNode : SimHost
             Wake();
             return;
         }
-        if (LastDecision?.Rule == "restart.scheduled") world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
-        if (!world.Breaks(Mutation.ArmedByObservation)) Carry(output);
+        if (LastDecision?.Rule == NodeRule.All["restart.scheduled"]) world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
+        Carry(Broken.Begin(output));
         if ((action is RestartAction && Request == NodeRequest.Restart) || (action is RemoveDataAction or CloneAction && Request == NodeRequest.Reinitialize))
             Request = NodeRequest.None;
         executor.Begin(action, context);
@@ -361,7 +356,7 @@ internal sealed class SimNode : SimHost
             Core.Step(new Ended(givesUpStart is null
                 ? new(ActionKind.Stop, false, "it was fenced", LocalMs, "")
                 : new(ActionKind.StartPrimary, false, givesUpStart, LocalMs, context)));
-            if (!Pg.HasProcesses) Arm(false);
+            if (Arming.EndsWithFence(!Pg.HasProcesses, executor.Running?.Kind)) Arm(false);
             Wake();
         }));
     }

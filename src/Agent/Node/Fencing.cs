@@ -78,7 +78,7 @@ internal sealed partial class Fencing : IDisposable
                 FenceReport report = await controller.FenceAsync(Limit);
                 reason = report.Proof is null ? $"{report.Left} could not be killed" : "it was fenced";
                 // A look takes longer than a fence that finds nothing: without this each would make the look before it outdated, and the next one due.
-                if (report.Proof is not null && actions.Running is null) Arm(false);
+                if (Arming.EndsWithFence(report.Proof is not null, actions.Running?.Kind)) Arm(false);
             }
             catch (Exception error)
             {
@@ -144,7 +144,7 @@ internal sealed partial class Fencing : IDisposable
         }
         LogFence(reason);
         FenceReport report = controller.Fence(Limit);
-        if (report.Proof is not null && actions.Running is null) Arm(false);
+        if (Arming.EndsWithFence(report.Proof is not null, actions.Running?.Kind)) Arm(false);
         actions.Outdate();
         return report.Proof is not null;
     }

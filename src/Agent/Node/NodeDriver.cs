@@ -91,8 +91,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         if (output.TriesUpstream) parts.Instance.Controller.Reload();
         if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
         if (view is { IsBusy: false, Server: ServerStarting }) parts.Requests.SettleStarting();
-        // Who enters the synchronous set, and may be elected, has been waited for by then.
-        if (view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view)) parts.Awaited.Keep(view.FeedStandbys, view.PostmasterStartUnixUs);
+        if (output.Awaited is { } awaited) parts.Awaited.Keep(awaited, view.PostmasterStartUnixUs);
         // Before anything is given away.
         parts.Addresses.Turn(output.Addresses, view.NowMs);
     }
@@ -207,8 +206,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         if (isReload) parts.Callbacks.Reloaded();
         if (action is PromoteAction)
             foreach (string copy in FeedSlots.Doubtful(view)) parts.TellSlot(copy, SlotFate.Unproven);
-        // A promoted server keeps the standby's settings until it is told otherwise; nothing waits for that.
-        if (action is PromoteAction || (action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer))
+        if (action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer)
             parts.Configuration.TakeAgain();
     }
 

@@ -55,6 +55,11 @@ public readonly record struct ArmingView
 /// </summary>
 public static class Arming
 {
+    /// <summary>Whether a fence disarms without another look. An action that was begun before it may start PostgreSQL after it.</summary>
+    /// <param name="isNothingLeft">Whether no process of the instance is left.</param>
+    /// <param name="running">The action that runs; null for none.</param>
+    public static bool EndsWithFence(bool isNothingLeft, ActionKind? running) => isNothingLeft && running is null;
+
     /// <summary>Decides after a look that no action and no fence is newer than.</summary>
     public static ArmingChange Decide(ArmingView view)
     {

@@ -40,6 +40,7 @@ public sealed partial class NodeCore
         {
             First = Close(proven, next, adopts ? ArmingChange.Arm : next.Found.Arming),
             Mark = next.Found.Mark,
+            Awaited = view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view) ? view.FeedStandbys : null,
             Proposals = outbox.Proposals,
             Effects = effects,
             Addresses = addresses,

@@ -17,6 +17,11 @@ public sealed record NodeOutput
     public ImmutableArray<Safeguard> First { get; init; } = [];
     /// <summary>What the data directory must say of itself.</summary>
     public ManagedMark Mark { get; init; }
+    /// <summary>
+    /// The standbys that change feeds wait for; null when PostgreSQL is not told. Before the proposals: who enters the synchronous set, and may be elected, has
+    /// been waited for by then.
+    /// </summary>
+    public ImmutableSortedSet<string>? Awaited { get; init; }
     /// <summary>Then: commands to propose, under their ids.</summary>
     public ImmutableArray<Proposal> Proposals { get; init; } = [];
     /// <summary>Then: what is to be done.</summary>

@@ -77,6 +77,8 @@ public sealed record NodeState
     {
         LastAction = ended,
         Attempts = Attempts.Observe(ended),
+        // A promoted server keeps the standby's settings until it is told otherwise; nothing waits for that.
+        Configuration = ended is { Kind: ActionKind.Promote, Succeeded: true } ? Configuration.Again() : Configuration,
         Origin = !ended.Succeeded ? Origin : ended.Kind switch
         {
             ActionKind.Initialize => DataOrigin.Initialized,

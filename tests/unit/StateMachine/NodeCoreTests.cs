@@ -107,7 +107,7 @@ public sealed class NodeCoreTests
     }
 
     [Fact]
-    public void A_configuration_is_taken_once_when_nothing_runs_and_again_a_while_after_it_could_not_be_written()
+    public void A_configuration_is_taken_once_when_nothing_runs_and_again_after_a_failed_write_or_a_promotion()
     {
         Prove(5_000);
         core.Step(Look(5_100));
@@ -121,6 +121,10 @@ public sealed class NodeCoreTests
         Assert.Equal(ConfigurationStep.Files, Read(5_400 + ConfigurationWatch.RetryMs));
         cluster.Accept(new PatchConfig("""{"loop_wait":2}""", 0));
         Assert.Equal(ConfigurationStep.Files, Read(11_000));
+        core.Step(new Ended(new(ActionKind.Promote, false, "it did not end", 11_100, "")));
+        Assert.Null(Read(11_200));
+        core.Step(new Ended(new(ActionKind.Promote, true, "", 11_300, "")));
+        Assert.Equal(ConfigurationStep.Files, Read(11_400));
     }
 
     [Fact]
