@@ -127,7 +127,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
     public Task A_hung_data_disk_fences_the_primary_and_another_takes_over() => shared.RunAsync(async cluster =>
     {
         ChaosNode old = await cluster.PrimaryAsync();
-        using (Hang(Path.Combine(old.DataDirectory, "pg_wal", DiskProbe.FileName)))
+        using (new HungFile(Path.Combine(old.DataDirectory, "pg_wal", DiskProbe.FileName)))
         {
             await cluster.OtherPrimaryAsync(old);
             await ToldAsync(old, "the disk of the data directory hangs");
@@ -139,7 +139,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
     public Task A_hung_raft_disk_of_the_raft_leader_does_not_hold_up_the_group() => shared.RunAsync(async cluster =>
     {
         ChaosNode old = await cluster.RaftLeaderAsync();
-        using (Hang(Path.Combine(old.RaftDirectory, DiskProbe.FileName)))
+        using (new HungFile(Path.Combine(old.RaftDirectory, DiskProbe.FileName)))
         {
             await Wait.UntilAsync($"the agent of {old.Name} to end", () => !old.AgentRuns);
             await Wait.UntilAsync("another Raft leader", async () => await cluster.FindRaftLeaderAsync() is { } other && other != old);
@@ -169,23 +169,4 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         node.Start();
         return await node.GetAsync("/patroni") is { Json: { } status } && status["raft"]?["disk_trouble"] is null && await cluster.IsWholeAsync();
     });
-
-    private static IDisposable Hang(string file)
-    {
-        // In one step: a probe that runs meanwhile would make the file anew.
-        Shell.Run("mkfifo", "-m", "600", file + ".pipe");
-        File.Move(file + ".pipe", file, overwrite: true);
-        return new HungFile(file);
-    }
-
-    /// <summary>Ends the hang: whoever waits to write is let in, and the next probe makes a file of its own.</summary>
-    private sealed class HungFile(string file) : IDisposable
-    {
-        public void Dispose()
-        {
-            if (!File.Exists(file)) return;
-            // Opened for both, a pipe never waits for the other side.
-            using (new FileStream(file, FileMode.Open, FileAccess.ReadWrite)) File.Delete(file);
-        }
-    }
 }

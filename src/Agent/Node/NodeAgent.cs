@@ -66,7 +66,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         if (parts.Fencing.Inherit() is { } left) driver.Inherit(left);
         parts.Guard.Start();
         parts.Owner.Start();
-        (int? code, Task work) = await DriveAsync(driver, driver.Ended, parts.Looks.RunAsync(() => parts.Actions.Number));
+        (int? code, Task work) = await DriveAsync(driver, driver.Ended, Task.Run(() => parts.Looks.RunAsync(() => parts.Actions.Number)));
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);

@@ -16,12 +16,15 @@ public abstract partial class VoterAgent
     private const long LongestStuckMs = 10_000, StuckLookMs = 1_000;
     private readonly RaftOperations operations;
     private readonly ILogger logger;
+    private volatile TurnLoop? loop;
 
     private protected VoterAgent(Voter voter, ILogger logger)
     {
         Voter = voter;
         this.logger = logger;
         operations = new(voter.Raft, voter.Cluster, voter.Proposer);
+        // The node votes already, and whatever reads the data directory from here on may hang.
+        _ = WatchTurnsAsync();
     }
 
     private protected Voter Voter { get; }
@@ -91,9 +94,8 @@ public abstract partial class VoterAgent
     /// <returns>The exit code, null for a failure; and what ends after <see cref="Node.Voter.EndAsync"/>.</returns>
     private protected async Task<(int? Code, Task Work)> DriveAsync(IDriver driver, Task<int> ended, params Task[] needed)
     {
-        var loop = new TurnLoop(driver, Voter.Mailbox, logger);
+        loop = new(driver, Voter.Mailbox, logger);
         Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(Voter.Ending);
-        _ = WatchTurnsAsync(loop);
         Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
         if (first == ended) return (await ended, work);
         LogBroken(first.Exception?.InnerException?.Message ?? "the HA loop or the observation of PostgreSQL ended");
@@ -116,14 +118,15 @@ public abstract partial class VoterAgent
     }
 
     /// <summary>
-    /// Leases and elections are ended by the turns of the Raft leader alone. One that takes none, because they fail or hang, or the first look at PostgreSQL
+    /// Leases and elections are ended by the turns of the Raft leader alone. One that takes none, because they fail or hang, or anything before the first
     /// does, would keep the others from a failover. Beside the turns: one that hangs could not say so.
     /// </summary>
-    private async Task WatchTurnsAsync(TurnLoop loop)
+    private async Task WatchTurnsAsync()
     {
         while (!Voter.Ending.IsCancellationRequested)
         {
-            long leftMs = LongestStuckMs - (BootClock.NowMs - loop.StuckSinceMs ?? 0);
+            long? stuckSinceMs = loop is { } turning ? turning.StuckSinceMs : Voter.StartedMs;
+            long leftMs = LongestStuckMs - (BootClock.NowMs - stuckSinceMs ?? 0);
             if (leftMs < 0 && Voter.Raft.IsLeader)
             {
                 LeaveGroupToAnother();

@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine;
 using Patroni.Raft.UnitTests.Configuration;
+using Patroni.Raft.Tests.Shared;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;

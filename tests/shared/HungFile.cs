@@ -1,19 +1,20 @@
 using System.Diagnostics;
 
-namespace Patroni.Raft.UnitTests;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A file on a disk that hangs: whoever opens it waits until the test is over with it. A pipe that nobody writes is such a file.</summary>
 internal sealed class HungFile : IDisposable
 {
     private string path;
 
-    /// <summary>Makes it.</summary>
+    /// <summary>Makes it, or replaces a file in one step: whoever writes that one meanwhile would make it anew.</summary>
     public HungFile(string path)
     {
         this.path = path;
-        using var program = Process.Start("mkfifo", [path]);
+        using var program = Process.Start("mkfifo", ["-m", "600", path + ".pipe"]);
         program.WaitForExit();
         if (program.ExitCode != 0) throw new IOException($"mkfifo ended with {program.ExitCode} for {path}");
+        File.Move(path + ".pipe", path, overwrite: true);
     }
 
     /// <summary>Who waits goes on waiting, and who comes now finds nothing there.</summary>

@@ -1,0 +1,28 @@
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>An agent starts while its data disk hangs and its Raft disk does not: it votes, and takes no turn.</summary>
+public sealed class HungStartTests
+{
+    [Fact]
+    public async Task A_Raft_leader_that_never_saw_its_PostgreSQL_does_not_hold_up_a_failover()
+    {
+        await using var cluster = new TestCluster(new());
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            TestNode primary = await cluster.PrimaryAsync(), hung = await cluster.ReplicaAsync();
+            hung.SignalAgent(ProcessControl.SigTerm);
+            Assert.Equal(0, await hung.AgentExitAsync());
+            using var file = new HungFile(Path.Combine(hung.DataDirectory, "postmaster.pid"));
+            hung.Start();
+            await Wait.UntilAsync("its API", async () => (await hung.GetAsync("/patroni")).Json is not null);
+            await Wait.UntilAsync("it to lead the group", async () => (await cluster.CommandAsync("raft", "transfer", hung.Name, "--force")).ExitCode == 0);
+
+            primary.Crash();
+            await cluster.OtherPrimaryAsync(primary);
+        });
+    }
+}
