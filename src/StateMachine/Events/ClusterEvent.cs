@@ -85,7 +85,7 @@ public sealed record InitializationCompleted(NodeName Node, ulong SystemIdentifi
 /// <param name="Why">The same with its numbers.</param>
 /// <param name="FormerHolder">Who led.</param>
 /// <param name="FormerEpoch">Its epoch.</param>
-/// <param name="LastLeaderLsn">Its last known write position.</param>
+/// <param name="LastLeaderLsn">The last known write position of the last primary, which a winner that was never promoted is not.</param>
 /// <param name="ShutdownLsn">Its shutdown checkpoint, or 0/0.</param>
 /// <param name="Candidate">Who may take over first.</param>
 public sealed record VacancyOpened(

@@ -58,8 +58,11 @@ internal sealed class StoryBuilder
         if (request is not null) Tell(request);
         if (opened is { Reason: VacancyReason.LeaseExpired or VacancyReason.StandbysDetached, LastRenewalUnixMs: > 0, FormerHolder: { } holder })
         {
-            steps.Add(new(opened.LastRenewalUnixMs, 0, "lease.renew",
-                $"{holder} renewed its lease for the last time: WAL written to {opened.LastLeaderLsn}, ttl {EventSentences.Seconds(opened.TtlMs)}"));
+            string ttl = EventSentences.Seconds(opened.TtlMs);
+            // Until a winner is promoted its lease has the position of the primary before it.
+            steps.Add(new(opened.LastRenewalUnixMs, 0, "lease.renew", before.PrimaryLost is null
+                ? $"{holder} renewed its lease for the last time: WAL written to {opened.LastLeaderLsn}, ttl {ttl}"
+                : $"{holder} last held its lease, without having reported a promotion: ttl {ttl}"));
             if (before.SilenceOf(holder) is { } silence && silence.UnixMs >= opened.LastRenewalUnixMs) Tell(silence);
         }
         Tell(record);

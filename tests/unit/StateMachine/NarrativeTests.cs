@@ -55,6 +55,23 @@ public sealed class NarrativeTests
         }
     }
 
+    /// <summary>Its lease keeps the former primary's position, as the measure of lag.</summary>
+    [Fact]
+    public void A_winner_that_was_lost_before_its_promotion_is_not_said_to_have_written_WAL()
+    {
+        TestCluster cluster = Led("a", "b", "c");
+        cluster.Renew(0x5000);
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", 0x4000));
+        cluster.Close();
+        cluster.Expire();
+        string[] renewals = [.. LeadershipStories.Tell(cluster.State.Events).SelectMany(static story => story.Steps)
+            .Where(static step => step.Rule == "lease.renew").Select(static step => step.Sentence)];
+        Assert.Collection(renewals,
+            static winner => Assert.StartsWith("b last held its lease, without having reported a promotion: ttl", winner),
+            static primary => Assert.StartsWith("a renewed its lease for the last time: WAL written to 0/5000", primary));
+    }
+
     [Fact]
     public void The_first_checkpoint_counts_also_when_it_ends_after_everybody_streams_again()
     {

@@ -6,7 +6,7 @@ namespace Patroni.Raft.UnitTests.StateMachine;
 /// <summary>Among equals the primary's site is preferred; a site never outweighs WAL.</summary>
 public sealed class SiteTests
 {
-    private static TestCluster Cluster(bool raised, params (string Name, string Site, int Priority)[] nodes)
+    private static TestCluster Cluster(int level, params (string Name, string Site, int Priority)[] nodes)
     {
         TestCluster cluster = TestCluster.Led([.. nodes.Select(static node => node.Name)]);
         foreach ((string name, string site, int priority) in nodes)
@@ -18,28 +18,31 @@ public sealed class SiteTests
                 FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
             }));
         }
-        if (raised) cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SitesLevel));
+        if (level > 0) cluster.Accept(new RaiseFeatureLevel(level));
         return cluster;
     }
 
     [Theory]
-    [InlineData(true, 100, "b")]
-    [InlineData(true, 101, "c")]
-    [InlineData(false, 100, "c")]
-    public void An_election_prefers_the_former_primarys_site_among_equals(bool raised, ulong remoteEnd, string winner)
+    [InlineData(ClusterStateMachine.SitesLevel, 100, "b", "election.by-site")]
+    [InlineData(ClusterStateMachine.SupportedFeatureLevel, 100, "b", "election.by-site")]
+    [InlineData(ClusterStateMachine.SitesLevel, 101, "c", "election.by-end-of-wal")]
+    [InlineData(0, 100, "c", "election.by-priority")]
+    public void An_election_prefers_the_former_primarys_site_among_equals_and_says_so(int level, ulong remoteEnd, string winner, string rule)
     {
-        TestCluster cluster = Cluster(raised, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
+        TestCluster cluster = Cluster(level, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 2000 + 100));
         cluster.Accept(cluster.Stand("c", 2000 + remoteEnd, priority: 9));
         if (cluster.State.Vacancy is not null) cluster.Close();
         Assert.Equal(winner, cluster.Lease.Holder.Value);
+        LeaderElected elected = cluster.State.Events.Select(static record => record.Event).OfType<LeaderElected>().Last();
+        Assert.Equal(rule, WinningRule.Of(elected.Winner, elected.Candidates).Rule);
     }
 
     [Fact]
     public void A_switchover_stays_in_the_site_or_goes_to_the_one_that_is_named()
     {
-        TestCluster cluster = Cluster(true, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
+        TestCluster cluster = Cluster(ClusterStateMachine.SitesLevel, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
         NodeName? To(string? site) => SwitchoverRules.Choose(cluster.State, new("a"), null, new(1), true, site).Candidate;
         Assert.Equal(("b", "c", null), (To(null)?.Value, To("west")?.Value, To("north")?.Value));
     }
