@@ -14,7 +14,7 @@ public sealed class Wording(IReadOnlyDictionary<string, string> sentences)
 
     /// <summary>
     /// The words that states below <see cref="ClusterStateMachine.GroundsLevel"/> keep, alike in all versions. Who rewords a sentence of that time keeps the
-    /// former one here; a test compares with what was released.
+    /// former one here; a test compares with the record of them, <c>reasons.txt</c>.
     /// </summary>
     public static Wording Earlier { get; } = English;
 
