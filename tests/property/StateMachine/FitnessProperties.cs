@@ -16,19 +16,22 @@ public sealed class FitnessProperties
         foreach (Member member in state.Members.Values.Where(member => member.Name != led.Lease.Holder))
         {
             Member streaming = Streaming(member, led);
-            ClusterState asked = state with { Members = state.Members.SetItem(member.Name, streaming) };
+            // Scripts make a quorum at any feature level; agents do not.
+            ClusterState asked =
+                state with { Members = state.Members.SetItem(member.Name, streaming), FeatureLevel = ClusterStateMachine.SupportedFeatureLevel };
             if (SwitchoverRules.WhyUnfit(asked, streaming, led.Promotion.Timeline) is not null) continue;
             ElectionResult election = ElectionAfterSwitchover(asked, led, streaming);
             Assert.True(election.Winner?.Node == member.Name, string.Join("; ", election.Verdicts.Select(static verdict => verdict.Reason)));
         }
     });
 
-    /// <summary>The member with its orders, its disk and the life of its data as they are, and with nothing in PostgreSQL that speaks against it.</summary>
+    /// <summary>The member with its orders and the life of its data as they are, and with nothing in its report that speaks against it.</summary>
     private static Member Streaming(Member member, Led led) => member with
     {
         Report = member.Report with
         {
             State = PostgresState.Running,
+            DiskTrouble = "",
             ReplicationState = "streaming",
             Timeline = led.Promotion.Timeline,
             ReceiveLsn = led.Lease.WriteLsn,
