@@ -16,11 +16,15 @@ internal interface IDriver
 /// <summary>
 /// Takes one turn after the other, on a thread of its own: renewals of the lease do not queue behind requests in the thread pool, and a pause needs no timer.
 /// </summary>
-internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, ILogger logger)
+/// <param name="driver">Takes the turns.</param>
+/// <param name="mailbox">Wakes it.</param>
+/// <param name="startedMs">Since when the first turn is awaited, CLOCK_BOOTTIME milliseconds.</param>
+/// <param name="logger">Log.</param>
+internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, long startedMs, ILogger logger)
 {
     /// <summary>What the API answers from, probes of the disks and the watchdog want a turn every second, whatever loop_wait is.</summary>
     private const long ShortestPauseMs = 5, LongestPauseMs = 1_000, UnreadyPauseMs = 50;
-    private long stuckSinceMs = BootClock.NowMs;
+    private long stuckSinceMs = startedMs;
 
     /// <summary>Since when no turn got through, CLOCK_BOOTTIME milliseconds; null after one that did.</summary>
     public long? StuckSinceMs => Interlocked.Read(ref stuckSinceMs) is > 0 and var since ? since : null;

@@ -94,7 +94,7 @@ public abstract partial class VoterAgent
     /// <returns>The exit code, null for a failure; and what ends after <see cref="Node.Voter.EndAsync"/>.</returns>
     private protected async Task<(int? Code, Task Work)> DriveAsync(IDriver driver, Task<int> ended, params Task[] needed)
     {
-        loop = new(driver, Voter.Mailbox, logger);
+        loop = new(driver, Voter.Mailbox, Voter.StartedMs, logger);
         Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(Voter.Ending);
         Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
         if (first == ended) return (await ended, work);

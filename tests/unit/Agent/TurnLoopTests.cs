@@ -30,7 +30,7 @@ public sealed class TurnLoopTests : IDisposable
     public async Task A_failure_of_the_world_is_told_to_the_core_and_a_broken_invariant_ends_the_loop()
     {
         var driver = new Scripted(turn => turn < 3 ? throw new IOException("no descriptor") : throw new InvalidOperationException("broken"));
-        var loop = new TurnLoop(driver, mailbox, NullLogger.Instance);
+        var loop = new TurnLoop(driver, mailbox, startedMs: 1, NullLogger.Instance);
         await Assert.ThrowsAsync<InvalidOperationException>(() => loop.RunAsync(ending.Token).WaitAsync(Patience));
         Assert.Equal((3, 2), (driver.Turns, driver.Interruptions));
         Assert.NotNull(loop.StuckSinceMs);
@@ -50,7 +50,7 @@ public sealed class TurnLoopTests : IDisposable
             if (turn == 3) ending.Cancel();
             return turn == 1 ? null : long.MaxValue;
         });
-        loop = new(driver, mailbox, NullLogger.Instance);
+        loop = new(driver, mailbox, startedMs: 1, NullLogger.Instance);
         first = loop.StuckSinceMs;
         await loop.RunAsync(ending.Token).WaitAsync(Patience);
         Assert.Equal([true, true, false], wasStuck);
