@@ -85,12 +85,14 @@ public static class StoryText
             verdict.Node == story.To ? "won" : verdict.Eligible ? "eligible" : verdict.Rule == ElectionRules.DeclinedRule ? "declined" : "refused",
             verdict.Timeline.IsKnown ? verdict.Timeline.ToString() : "", verdict.EndOfWal.IsValid ? verdict.EndOfWal.ToString() : "",
             verdict.Timeline.IsKnown ? verdict.FailoverPriority.ToString(CultureInfo.InvariantCulture) : "", verdict.Node == story.To ? "" : verdict.Reason])];
+        // Who is fenced is not waited for in an open election either.
+        string skipped = story.Candidates.Count(static verdict => verdict.Eligible) > 1 ? "not waited for" : $"not waited for: only {story.To} could win";
         rows.AddRange(
             story.Unanswered.Select(
                 node => (IReadOnlyList<string>)[node.ToString(), "no answer", "", "", "",
                     node == story.From
                         ? "led before, not waited for"
-                        : story.ClosedBy == ElectionEnd.Answered ? $"not waited for: only {story.To} could win" : ""]));
+                        : story.ClosedBy == ElectionEnd.Answered ? skipped : ""]));
         string table = PrettyTable.Draw("",
             [("Member", Align.Left), ("Verdict", Align.Left), ("TL", Align.Right), ("End of WAL", Align.Right), ("Priority", Align.Right),
                 ("Reason", Align.Left)], rows);

@@ -33,6 +33,17 @@ public static class LeadershipStories
     }
 }
 
+/// <summary>How far the holder of a lease came.</summary>
+internal enum HolderRole
+{
+    /// <summary>It reported a promotion, or the events that would say otherwise are no longer kept.</summary>
+    Primary,
+    /// <summary>It was elected, and reported nothing.</summary>
+    Winner,
+    /// <summary>It led a standby cluster.</summary>
+    StandbyLeader,
+}
+
 /// <summary>What is known of the cluster when a story begins.</summary>
 internal sealed class StoryContext
 {
@@ -49,9 +60,12 @@ internal sealed class StoryContext
     /// <summary>How the last primary was lost; null while there is one.</summary>
     public PrimaryLoss? PrimaryLost { get; private set; }
 
-    /// <summary>The same after one more vacancy: winners that never reported a promotion leave the last primary what it was.</summary>
+    /// <summary>What the last holder of the lease had come to be. Only a primary's lease has a position that it wrote itself.</summary>
+    public HolderRole Holder { get; private set; }
+
+    /// <summary>The loss after one more vacancy: winners that never reported a promotion leave the last primary what it was.</summary>
     public PrimaryLoss LossAfter(EventRecord record, VacancyOpened opened) => PrimaryLost is not { } loss
-        ? new(record, opened, opened.FormerHolder is { } holder ? DataOf(holder) : default)
+        ? new(record, opened, opened.FormerHolder is { } holder ? DataOf(holder) : default) { HasWritten = Holder == HolderRole.Primary }
         : opened is { Reason: VacancyReason.LeaseExpired, FormerHolder: { } winner } ? loss with { Vanished = loss.Vanished.Add(winner), Set = opened.Sync }
         : loss;
 
@@ -84,6 +98,7 @@ internal sealed class StoryContext
                 members.Remove(e.Node);
                 break;
             case LeaderElected e:
+                Holder = HolderRole.Winner;
                 members.UnionWith(e.Unanswered);
                 members.UnionWith(e.Candidates.Select(static verdict => verdict.Node));
                 break;
@@ -96,8 +111,14 @@ internal sealed class StoryContext
             case VacancyOpened e:
                 PrimaryLost = LossAfter(record, e);
                 break;
-            case LeaderPromoted or StandbyLeaderFollowed:
-                PrimaryLost = null;
+            case LeaderPromoted:
+                (PrimaryLost, Holder) = (null, HolderRole.Primary);
+                break;
+            case StandbyLeaderFollowed:
+                (PrimaryLost, Holder) = (null, HolderRole.StandbyLeader);
+                break;
+            case ClusterWiped:
+                (PrimaryLost, Request) = (null, null);
                 break;
         }
     }

@@ -59,10 +59,12 @@ internal sealed class StoryBuilder
         if (opened is { Reason: VacancyReason.LeaseExpired or VacancyReason.StandbysDetached, LastRenewalUnixMs: > 0, FormerHolder: { } holder })
         {
             string ttl = EventSentences.Seconds(opened.TtlMs);
-            // Until a winner is promoted its lease has the position of the primary before it.
-            steps.Add(new(opened.LastRenewalUnixMs, 0, "lease.renew", before.PrimaryLost is null
-                ? $"{holder} renewed its lease for the last time: WAL written to {opened.LastLeaderLsn}, ttl {ttl}"
-                : $"{holder} last held its lease, without having reported a promotion: ttl {ttl}"));
+            steps.Add(new(opened.LastRenewalUnixMs, 0, "lease.renew", before.Holder switch
+            {
+                HolderRole.Primary => $"{holder} renewed its lease for the last time: WAL written to {opened.LastLeaderLsn}, ttl {ttl}",
+                HolderRole.StandbyLeader => $"{holder} renewed its lease for the last time: the cluster's WAL went to {opened.LastLeaderLsn}, ttl {ttl}",
+                _ => $"{holder} last held its lease, without having reported a promotion: ttl {ttl}",
+            }));
             if (before.SilenceOf(holder) is { } silence && silence.UnixMs >= opened.LastRenewalUnixMs) Tell(silence);
         }
         Tell(record);

@@ -13,6 +13,14 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
 
     /// <summary>The synchronous set that the last of those left who may have acknowledged commits.</summary>
     public SyncState Set { get; init; } = Opening.Sync;
+
+    /// <summary>Whether the last position is its own. A standby leader, and a winner until its promotion, keep that of the leader before them.</summary>
+    public bool HasWritten { get; init; }
+
+    /// <summary>How far the WAL went, in words.</summary>
+    public string Reach => HasWritten
+        ? $"{Opening.FormerHolder} had written up to {Opening.LastLeaderLsn}"
+        : $"the cluster's WAL was known to go to {Opening.LastLeaderLsn}";
 }
 
 /// <summary>What a change of leadership may have lost, as far as the log can tell: positions at renewals, a clean stop, the synchronous set.</summary>
@@ -27,8 +35,7 @@ internal static class StoryLoss
     {
         if (loss is not { Opening: { FormerHolder: { } former } opening }) return Nothing(LossKind.NotApplicable, "there was no primary before");
         if (elected is null)
-            return Nothing(LossKind.NotApplicable, $"nobody has won yet; {former} had written up to {opening.LastLeaderLsn}") with
-            { LeaderLsn = opening.LastLeaderLsn };
+            return Nothing(LossKind.NotApplicable, $"nobody has won yet; {loss.Reach}") with { LeaderLsn = opening.LastLeaderLsn };
         bool HasOtherData(SyncMember member) =>
             member.Incarnation != Incarnation.None && data.GetValueOrDefault(member.Node) is var now && now != Incarnation.None && now != member.Incarnation;
         Lsn had = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.EndOfWal ?? default;
@@ -63,10 +70,10 @@ internal static class StoryLoss
                 : $"{elected.Winner} was no synchronous standby ({(set.Standbys.IsEmpty ? "there was none" : $"those were: {Standbys(set)}")})";
         return missing > 0
             ? new(LossKind.Known, missing, opening.LastLeaderLsn, had, unseen,
-                $"{missing} bytes of WAL at least: {former} had written up to {opening.LastLeaderLsn}, the WAL of {elected.Winner} ended at {had}"
+                $"{missing} bytes of WAL at least: {loss.Reach}, the WAL of {elected.Winner} ended at {had}"
                     + $"{(isNewGroup ? "" : $"; {why}")}{Tail(unseen, former)}{unknown}")
             : new(LossKind.Possible, 0, opening.LastLeaderLsn, had, unseen,
-                $"nothing is known to be missing: {former} had written up to {opening.LastLeaderLsn} when it last said so, and the WAL of {elected.Winner} "
+                $"nothing is known to be missing: {loss.Reach}{(loss.HasWritten ? " when it last said so" : "")}, and the WAL of {elected.Winner} "
                     + $"went to {had}{Tail(unseen, former)}{unknown}");
     }
 

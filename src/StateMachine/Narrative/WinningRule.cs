@@ -23,7 +23,7 @@ public sealed record WinningRule(string Rule, string Sentence)
                 $"its WAL goes to {best.EndOfWal}, that of {next.Node} to {next.EndOfWal} ({Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes less)");
         // Sites are older than codes in the state.
         if (next.Why.Equals(Why.OtherSite.Of()) || next.Why.Equals(Why.OtherSite.Of().KeptAt(ClusterStateMachine.SitesLevel, Wording.Earlier)))
-            return new("election.by-site", $"its WAL is as long as that of {next.Node} ({best.EndOfWal}), and it is in the site of the former primary");
+            return new("election.by-site", $"its WAL is as long as that of {next.Node} ({best.EndOfWal}), and it is in the site of the former leader");
         if (best.FailoverPriority != next.FailoverPriority)
             return new("election.by-priority",
                 $"its WAL is as long as that of {next.Node} ({best.EndOfWal}), and its failover_priority {best.FailoverPriority} is above "

@@ -70,6 +70,34 @@ public sealed class NarrativeTests
         Assert.Collection(renewals,
             static winner => Assert.StartsWith("b last held its lease, without having reported a promotion: ttl", winner),
             static primary => Assert.StartsWith("a renewed its lease for the last time: WAL written to 0/5000", primary));
+
+        // Nor where the primary's own vacancy is no longer kept.
+        int election = cluster.State.Events.ToList().FindLastIndex(static record => record.Event is LeaderElected);
+        LeadershipStory cut = LeadershipStories.Tell(cluster.State.Events[election..])[0];
+        Assert.Equal("nobody has won yet; the cluster's WAL was known to go to 0/5000", cut.Loss.Sentence);
+        Assert.StartsWith("b last held its lease", cut.Steps[0].Sentence);
+    }
+
+    [Fact]
+    public void A_standby_leader_is_not_said_to_have_written_WAL()
+    {
+        TestCluster cluster = Led("a", "b", "c");
+        cluster.Renew(0x5000);
+        cluster.Expire();
+        ImmutableArray<EventRecord> events = [.. cluster.State.Events.Select(static record =>
+            record.Event is LeaderPromoted ? record with { Event = (ClusterEvent)Sample(typeof(StandbyLeaderFollowed))! } : record)];
+        LeadershipStory story = LeadershipStories.Tell(events)[0];
+        Assert.Equal("nobody has won yet; the cluster's WAL was known to go to 0/5000", story.Loss.Sentence);
+        Assert.Contains("the cluster's WAL went to 0/5000", story.Steps[0].Sentence);
+    }
+
+    [Fact]
+    public void A_new_cluster_does_not_inherit_the_loss_of_one_that_was_removed()
+    {
+        ImmutableArray<EventRecord> removed = Vacated("a", "b", "c").State.Events;
+        EventRecord wiped = removed[^1] with { Event = (ClusterEvent)Sample(typeof(ClusterWiped))! };
+        LeadershipStory first = LeadershipStories.Tell([.. removed, wiped, .. Led("a", "b", "c").State.Events])[0];
+        Assert.Equal((LossKind.NotApplicable, null), (first.Loss.Kind, first.Phases.WithoutPrimaryMs));
     }
 
     [Fact]
