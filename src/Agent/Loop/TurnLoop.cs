@@ -16,11 +16,10 @@ internal interface IDriver
 /// <summary>
 /// Takes one turn after the other, on a thread of its own: renewals of the lease do not queue behind requests in the thread pool, and a pause needs no timer.
 /// </summary>
-/// <param name="driver">Takes the turns.</param>
 /// <param name="mailbox">Wakes it.</param>
 /// <param name="startedMs">Since when the first turn is awaited, CLOCK_BOOTTIME milliseconds.</param>
 /// <param name="logger">Log.</param>
-internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, long startedMs, ILogger logger)
+internal sealed partial class TurnLoop(Mailbox mailbox, long startedMs, ILogger logger)
 {
     /// <summary>What the API answers from, probes of the disks and the watchdog want a turn every second, whatever loop_wait is.</summary>
     private const long ShortestPauseMs = 5, LongestPauseMs = 1_000, UnreadyPauseMs = 50;
@@ -30,10 +29,10 @@ internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, long sta
     public long? StuckSinceMs => Interlocked.Read(ref stuckSinceMs) is > 0 and var since ? since : null;
 
     /// <summary>Runs until it is cancelled; fails with what a turn throws that is no <see cref="PassingFailure"/>.</summary>
-    public Task RunAsync(CancellationToken cancellation) =>
-        Task.Factory.StartNew(() => Run(cancellation), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    public Task RunAsync(IDriver driver, CancellationToken cancellation) =>
+        Task.Factory.StartNew(() => Run(driver, cancellation), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    private void Run(CancellationToken cancellation)
+    private void Run(IDriver driver, CancellationToken cancellation)
     {
         Thread.CurrentThread.Name = "ha-loop";
         using CancellationTokenRegistration ending = cancellation.Register(mailbox.Wake);
@@ -42,7 +41,7 @@ internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, long sta
             TimeSpan pause;
             try
             {
-                pause = TimeSpan.FromMilliseconds(Turn());
+                pause = TimeSpan.FromMilliseconds(Turn(driver));
                 failures = 0;
             }
             catch (Exception error) when (PassingFailure.Is(error))
@@ -57,7 +56,7 @@ internal sealed partial class TurnLoop(IDriver driver, Mailbox mailbox, long sta
         }
     }
 
-    private long Turn()
+    private long Turn(IDriver driver)
     {
         Interlocked.CompareExchange(ref stuckSinceMs, BootClock.NowMs, 0);
         if (driver.Turn() is not { } dueMs) return UnreadyPauseMs;

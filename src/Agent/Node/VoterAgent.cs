@@ -16,13 +16,14 @@ public abstract partial class VoterAgent
     private const long LongestStuckMs = 10_000, StuckLookMs = 1_000;
     private readonly RaftOperations operations;
     private readonly ILogger logger;
-    private volatile TurnLoop? loop;
+    private readonly TurnLoop loop;
 
     private protected VoterAgent(Voter voter, ILogger logger)
     {
         Voter = voter;
         this.logger = logger;
         operations = new(voter.Raft, voter.Cluster, voter.Proposer);
+        loop = new(voter.Mailbox, voter.StartedMs, logger);
         // The node votes already, and whatever reads the data directory from here on may hang.
         _ = WatchTurnsAsync();
     }
@@ -94,8 +95,7 @@ public abstract partial class VoterAgent
     /// <returns>The exit code, null for a failure; and what ends after <see cref="Node.Voter.EndAsync"/>.</returns>
     private protected async Task<(int? Code, Task Work)> DriveAsync(IDriver driver, Task<int> ended, params Task[] needed)
     {
-        loop = new(driver, Voter.Mailbox, Voter.StartedMs, logger);
-        Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(Voter.Ending);
+        Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(driver, Voter.Ending);
         Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
         if (first == ended) return (await ended, work);
         LogBroken(first.Exception?.InnerException?.Message ?? "the HA loop or the observation of PostgreSQL ended");
@@ -125,8 +125,7 @@ public abstract partial class VoterAgent
     {
         while (!Voter.Ending.IsCancellationRequested)
         {
-            long? stuckSinceMs = loop is { } turning ? turning.StuckSinceMs : Voter.StartedMs;
-            long leftMs = LongestStuckMs - (BootClock.NowMs - stuckSinceMs ?? 0);
+            long leftMs = LongestStuckMs - (BootClock.NowMs - loop.StuckSinceMs ?? 0);
             if (leftMs < 0 && Voter.Raft.IsLeader)
             {
                 LeaveGroupToAnother();

@@ -6,8 +6,11 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>An agent starts while its data disk hangs and its Raft disk does not: it votes, and takes no turn.</summary>
 public sealed class HungStartTests
 {
-    [Fact]
-    public async Task A_Raft_leader_that_never_saw_its_PostgreSQL_does_not_hold_up_a_failover()
+    /// <summary>The first file is read by the first look at PostgreSQL, the second before there is a loop or an API.</summary>
+    [Theory]
+    [InlineData("postmaster.pid")]
+    [InlineData("patroni.dynamic.json")]
+    public async Task A_Raft_leader_that_never_saw_its_PostgreSQL_does_not_hold_up_a_failover(string name)
     {
         await using var cluster = new TestCluster(new());
         await cluster.RunAsync(async () =>
@@ -16,9 +19,8 @@ public sealed class HungStartTests
             TestNode primary = await cluster.PrimaryAsync(), hung = await cluster.ReplicaAsync();
             hung.SignalAgent(ProcessControl.SigTerm);
             Assert.Equal(0, await hung.AgentExitAsync());
-            using var file = new HungFile(Path.Combine(hung.DataDirectory, "postmaster.pid"));
+            using var file = new HungFile(Path.Combine(hung.DataDirectory, name));
             hung.Start();
-            await Wait.UntilAsync("its API", async () => (await hung.GetAsync("/patroni")).Json is not null);
             await Wait.UntilAsync("it to lead the group", async () => (await cluster.CommandAsync("raft", "transfer", hung.Name, "--force")).ExitCode == 0);
 
             primary.Crash();

@@ -30,8 +30,8 @@ public sealed class TurnLoopTests : IDisposable
     public async Task A_failure_of_the_world_is_told_to_the_core_and_a_broken_invariant_ends_the_loop()
     {
         var driver = new Scripted(turn => turn < 3 ? throw new IOException("no descriptor") : throw new InvalidOperationException("broken"));
-        var loop = new TurnLoop(driver, mailbox, startedMs: 1, NullLogger.Instance);
-        await Assert.ThrowsAsync<InvalidOperationException>(() => loop.RunAsync(ending.Token).WaitAsync(Patience));
+        var loop = new TurnLoop(mailbox, startedMs: 1, NullLogger.Instance);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => loop.RunAsync(driver, ending.Token).WaitAsync(Patience));
         Assert.Equal((3, 2), (driver.Turns, driver.Interruptions));
         Assert.NotNull(loop.StuckSinceMs);
     }
@@ -41,18 +41,16 @@ public sealed class TurnLoopTests : IDisposable
     public async Task Turns_come_although_the_core_wants_none_and_only_one_that_decides_ends_being_stuck()
     {
         List<bool> wasStuck = [];
-        TurnLoop? loop = null;
-        long? first = null;
+        var loop = new TurnLoop(mailbox, startedMs: 1, NullLogger.Instance);
+        long? first = loop.StuckSinceMs;
         var driver = new Scripted(turn =>
         {
             Assert.False(Thread.CurrentThread.IsThreadPoolThread);
-            wasStuck.Add(loop!.StuckSinceMs == first);
+            wasStuck.Add(loop.StuckSinceMs == first);
             if (turn == 3) ending.Cancel();
             return turn == 1 ? null : long.MaxValue;
         });
-        loop = new(driver, mailbox, startedMs: 1, NullLogger.Instance);
-        first = loop.StuckSinceMs;
-        await loop.RunAsync(ending.Token).WaitAsync(Patience);
+        await loop.RunAsync(driver, ending.Token).WaitAsync(Patience);
         Assert.Equal([true, true, false], wasStuck);
         Assert.Null(loop.StuckSinceMs);
     }
