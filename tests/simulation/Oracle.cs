@@ -363,7 +363,8 @@ internal sealed class Oracle(World world)
         foreach (Member member in state.Members.Values)
             if (member.ScheduledRestart is { } restart) return $"the restart of {member.Name} scheduled for {restart.AtUnixMs - 1_700_000_000_000} is pending";
         SimNode leader = world.NodeOf(led.Lease.Holder)!;
-        if (state.IsStandbyCluster && leader is not { AgentUp: true, Pg: { State: Processes.Standby, IsStreaming: true }, LastDecision.Rule.Id: "standby.steady" })
+        bool isSteady = leader.LastDecision?.Rule == NodeRule.All["standby.steady"];
+        if (state.IsStandbyCluster && !(isSteady && leader is { AgentUp: true, Pg: { State: Processes.Standby, IsStreaming: true } }))
             return $"the standby leader {leader.Name} is {leader.Pg.State} ({leader.LastDecision?.Rule}: {leader.LastDecision?.Reason})";
         if (!state.IsStandbyCluster && (leader.Pg.State != Processes.Primary || !leader.AgentUp)) return $"the leader {leader.Name} is {leader.Pg.State}";
         foreach (SimNode node in world.Nodes)

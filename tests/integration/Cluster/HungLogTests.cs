@@ -15,8 +15,7 @@ public sealed class HungLogTests
         await using var cluster = new TestCluster(new() { DataNodes = 1 });
         string directory = Path.Combine(cluster.Root, "log"), file = Path.Combine(directory, "patroni.log");
         Directory.CreateDirectory(directory);
-        // A pipe that nobody reads: whoever opens it waits.
-        Assert.Equal(0, (await Product.RunProgramAsync(cluster.Root, "mkfifo", [file])).ExitCode);
+        using var hung = new HungFile(file);
         cluster.Document["log"] = new JsonObject { ["dir"] = directory, ["max_queue_size"] = QueueSize };
         cluster.WriteFile();
 
