@@ -13,7 +13,9 @@ public abstract partial class VoterAgent
 {
     /// <summary>For how long an agent that ends waits for each of its parts.</summary>
     private protected static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
-    private const long LongestStuckMs = 10_000, StuckLookMs = 1_000;
+    /// <summary>For how long a loop may take no turn before nobody waits for one any more, in milliseconds.</summary>
+    public const long LongestStuckMs = 10_000;
+    private const long StuckLookMs = 1_000;
     private readonly RaftOperations operations;
     private readonly ILogger logger;
     private readonly TurnLoop loop;
@@ -32,6 +34,9 @@ public abstract partial class VoterAgent
 
     /// <summary>The certificates that this node shows.</summary>
     public CertificateWatch Certificates => Voter.Certificates;
+
+    /// <summary>Since when no turn of the HA loop got through, CLOCK_BOOTTIME milliseconds; null after one that did.</summary>
+    public long? StuckSinceMs => loop.StuckSinceMs;
 
     /// <inheritdoc cref="INode.Committed"/>
     public event Action<TimeSpan>? Committed

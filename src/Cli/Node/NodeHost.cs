@@ -6,6 +6,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api;
 using Patroni.Raft.Api.Telemetry;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft;
@@ -17,7 +18,7 @@ namespace Patroni.Raft.Cli.Node;
 /// <summary>Puts a node together: configuration, consensus, agent, API.</summary>
 public static class NodeHost
 {
-    private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5), Settled = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5), Settled = TimeSpan.FromSeconds(5), StuckLook = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// Threads that the pool starts without hesitation. It begins with one a processor and adds another only after half a second in which nothing moved, so
@@ -120,11 +121,32 @@ public static class NodeHost
     private static async Task EndAsync(RaftNode raft) =>
         await raft.DisposeAsync().AsTask().WaitAsync(EndLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
+    /// <summary>
+    /// Only a turn of the HA loop stops PostgreSQL. An agent that is told to end and takes none, because the data directory hangs, ends as a killed one does:
+    /// PostgreSQL is left to the guard.
+    /// </summary>
     private static async Task<int> RunDataAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
         ServiceManager manager)
     {
-        await using var agent = new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog);
+        // Making the agent reads the data directory already.
+        Task<NodeAgent> made = Task.Run(() => new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog));
+        Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager));
+        await ((Task)running.WaitAsync(signals.Stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        for (long askedMs = BootClock.NowMs; !running.IsCompleted; await Task.WhenAny(running, Task.Delay(StuckLook)))
+        {
+            long? stuckSinceMs = made.IsCompletedSuccessfully ? made.Result.StuckSinceMs : askedMs;
+            if (stuckSinceMs is not { } sinceMs || BootClock.NowMs - Math.Max(sinceMs, askedMs) < VoterAgent.LongestStuckMs) continue;
+            NodeLogging.EndsStuck(loggers.CreateLogger<NodeAgent>(), VoterAgent.LongestStuckMs / 1000);
+            return 1;
+        }
+        return await running;
+    }
+
+    private static async Task<int> ServeAsync(
+        NodeAgent made, ConfigurationStore configuration, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, ServiceManager manager)
+    {
+        await using NodeAgent agent = made;
         await using ApiHost api = await ApiHost.StartAsync(agent, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
             raft.SharedPort);
         Watch(agent.Certificates, configuration, api);

@@ -56,6 +56,11 @@ internal sealed partial class NodeLogging : ILoggerProvider
     [LoggerMessage(Level = LogLevel.Error, Message = "The configuration was not read again: {Reason}")]
     public static partial void NotReloaded(ILogger logger, string reason);
 
+    [LoggerMessage(Level = LogLevel.Critical,
+        Message = "The agent was told to end, and its HA loop has stood still for {Seconds} s since: it ends without having stopped PostgreSQL. "
+            + "Look for a disk that hangs here, and for errors above")]
+    public static partial void EndsStuck(ILogger logger, long seconds);
+
     [LoggerMessage(Level = LogLevel.Warning, Message = "Note: {Notice}")]
     private static partial void Noted(ILogger logger, string notice);
 

@@ -10,7 +10,7 @@ public sealed class HungStartTests
     [Theory]
     [InlineData("postmaster.pid")]
     [InlineData("patroni.dynamic.json")]
-    public async Task A_Raft_leader_that_never_saw_its_PostgreSQL_does_not_hold_up_a_failover(string name)
+    public async Task A_Raft_leader_that_never_saw_its_PostgreSQL_does_not_hold_up_a_failover_and_ends_when_it_is_told_to(string name)
     {
         await using var cluster = new TestCluster(new());
         await cluster.RunAsync(async () =>
@@ -25,6 +25,9 @@ public sealed class HungStartTests
 
             primary.Crash();
             await cluster.OtherPrimaryAsync(primary);
+
+            hung.SignalAgent(ProcessControl.SigTerm);
+            Assert.Equal(1, await hung.AgentExitAsync());
         });
     }
 }
