@@ -51,8 +51,35 @@ public sealed class ConsoleTests
         Assert.Empty(browser.Errors);
 
         await AcceptLossAsync(browser);
+        await StayWithOneWitnessAsync(cluster, browser);
         await OpenedByAnotherNameAsync(cluster, browser);
     });
+
+    /// <summary>The browser reaches no node with PostgreSQL, and the witness under two addresses, as if there were two.</summary>
+    private static async Task StayWithOneWitnessAsync(TestCluster cluster, Browser browser)
+    {
+        string witness = cluster.Nodes.Except(cluster.DataNodes).Single().ApiUrl;
+        await browser.EvaluateAsync($$"""
+            {
+              const real = window.fetch, witness = '{{witness}}', twin = 'http://127.0.0.1:1';
+              let isCutOff = false;
+              window.looks = [];
+              window.fetch = async (url, options) => {
+                const { origin, pathname } = new URL(url);
+                if (isCutOff && origin !== witness && origin !== twin) throw new TypeError('out of reach');
+                if (isCutOff && pathname === '/cluster') window.looks.push(origin);
+                const answer = await real(url.replace(twin + '/', witness + '/'), options);
+                if (pathname !== '/state') return answer;
+                const state = await answer.json();
+                state.peers.twin = { ...Object.values(state.peers).find(peer => peer.kind === 'witness'), api_url: twin };
+                isCutOff = true;
+                return new Response(JSON.stringify(state));
+              };
+            }
+            """);
+        await browser.UntilAsync("witnesses to be asked again and again", "window.looks.length > 7");
+        Assert.Equal(1, (int)(await browser.EvaluateAsync("new Set(window.looks).size"))!);
+    }
 
     /// <summary>
     /// Nobody leads, as far as the page is told, and the primary was alone in its synchronous set: whoever is promoted may lack acknowledged commits.

@@ -123,8 +123,11 @@ while (true) {
     listen();
     turns++;
     if (account.is === 'unknown') learnRights().then(showTools);
-    // A node that is cut off tells the past: another may know better. A witness that was turned to is left for one that can do more.
-    if ((seen.explain.now.kind === 'NoQuorum' || (at !== home && witnesses.includes(at))) && turns % 3 === 0) await turnToAnother(true);
+    if (turns % 3 === 0) {
+      // A node that is cut off tells the past: another may know better.
+      if (seen.explain.now.kind === 'NoQuorum') await turnToAnother(true);
+      else if (at !== home && witnesses.includes(at)) await leaveWitness();
+    }
   } else if (await turnToAnother(false)) {
     continue;
   } else {

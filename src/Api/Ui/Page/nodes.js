@@ -56,16 +56,24 @@ function rememberOthers(state) {
   witnesses = Object.values(state.peers).filter(peer => peer.kind === 'witness').map(urlOf);
 }
 
+const otherUrls = () => [...new Set([home, ...others])].filter(url => url !== at);
+const status = url => read('patroni', { base: url, patience: 1500 });
+const first = (from, test) => Promise.any(from.map(async url => await test(url) ? url : Promise.reject())).catch(() => null);
+const sees = async url => (await status(url)).raft.leader;
+const seeingDataNode = () => first(otherUrls().filter(url => !witnesses.includes(url)), sees);
+
+/** A witness that was turned to is left for a node that can do more; another witness cannot. */
+async function leaveWitness() {
+  at = await seeingDataNode() ?? at;
+}
+
 /**
  * Goes on with another node: one that sees a leader of the Raft group if there is any, a witness last, and, unless only such a one is wanted, else one that answers. Where this page was
  * opened by a name that the cluster does not know, its nodes let it read nothing: then a node's own page is opened, which can.
  */
 async function turnToAnother(onlySeeing) {
-  const urls = [...new Set([home, ...others])].filter(url => url !== at);
-  const status = url => read('patroni', { base: url, patience: 1500 });
-  const first = (from, test) => Promise.any(from.map(async url => await test(url) ? url : Promise.reject())).catch(() => null);
-  const sees = async url => (await status(url)).raft.leader;
-  const next = await first(urls.filter(url => !witnesses.includes(url)), sees) ?? await first(urls.filter(url => witnesses.includes(url)), sees)
+  const urls = otherUrls();
+  const next = await seeingDataNode() ?? await first(urls.filter(url => witnesses.includes(url)), sees)
     ?? (onlySeeing ? null : await first([at, ...urls], status));
   if (next) {
     const isOther = next !== at;
