@@ -60,7 +60,7 @@ internal static class StoryLoss
             (bool areEnough, string answers) = Answers(set.Quorum, counted, elected);
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
                 ? $"no commit that waited for the synchronous standbys ({Standbys(set)}): "
-                    + $"{elected.Winner} may lead only because it has all of them{answers}{Behind(missing, former, opening.LastLeaderLsn, had)}"
+                    + $"{elected.Winner} may lead only because it has all of them{answers}{Behind(missing, loss, had)}"
                 : $"commits that other standbys confirmed, and {elected.Winner} did not: it leads with WAL to {had}, without the answers that prove it to have "
                     + $"them all{answers}");
         }
@@ -103,8 +103,10 @@ internal static class StoryLoss
             + $"{(answers.Length == 0 ? "nobody" : string.Join(", ", answers))} did");
     }
 
-    private static string Behind(long missing, NodeName former, Lsn wrote, Lsn had) =>
-        missing > 0 ? $"; {missing} bytes that {former} wrote up to {wrote} are not in its WAL to {had}: of them only what did not wait for standbys was acknowledged" : "";
+    private static string Behind(long missing, PrimaryLoss loss, Lsn had) => missing > 0
+        ? $"; {missing} bytes {(loss.HasWritten ? $"that {loss.Opening.FormerHolder} wrote" : "of the cluster's WAL")} up to {loss.Opening.LastLeaderLsn} "
+            + $"are not in its WAL to {had}: of them only what did not wait for standbys was acknowledged"
+        : "";
 
     private static string Tail(long unseenMs, NodeName former) => unseenMs > 0
         ? $"; what {former} committed within the {EventSentences.Seconds(unseenMs)} after its last renewal is there only if a standby received it before"

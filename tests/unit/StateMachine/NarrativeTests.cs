@@ -92,6 +92,23 @@ public sealed class NarrativeTests
     }
 
     [Fact]
+    public void What_a_synchronous_winner_lacks_is_not_said_to_have_been_written_by_a_standby_leader()
+    {
+        TestCluster cluster = Led("a", "b", "c");
+        cluster.Renew(0x5000);
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", 0x4FF0));
+        cluster.Close();
+        ImmutableArray<EventRecord> events = [.. cluster.State.Events.Select(static record => record.Event switch
+        {
+            LeaderPromoted => record with { Event = (ClusterEvent)Sample(typeof(StandbyLeaderFollowed))! },
+            VacancyOpened opened => record with { Event = opened with { Sync = SyncState.None with { Leader = new("a"), Standbys = [new(new("b"), default)] } } },
+            _ => record,
+        })];
+        Assert.Contains("16 bytes of the cluster's WAL up to 0/5000", LeadershipStories.Tell(events)[0].Loss.Sentence);
+    }
+
+    [Fact]
     public void A_new_cluster_does_not_inherit_the_loss_of_one_that_was_removed()
     {
         ImmutableArray<EventRecord> removed = Vacated("a", "b", "c").State.Events;
