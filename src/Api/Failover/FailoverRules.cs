@@ -101,7 +101,7 @@ internal static class FailoverRules
 
     /// <summary>
     /// Why a member cannot take over, or null. A switchover asks what the leader will ask before it gives way; in a failover the
-    /// operator decides about lag and timelines.
+    /// operator decides about lag.
     /// </summary>
     private static string? Limitation(ClusterState state, Member member, bool switchover, bool acceptsDataLoss)
     {
@@ -112,10 +112,10 @@ internal static class FailoverRules
         if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
-        return Fitness.Refusal(asked, member.Name, member.Report.Incarnation) switch
+        return (Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? Fitness.OffLineage(state, member.Report.Timeline, null)) switch
         {
             null => null,
-            (Fitness.NotSynchronousRule, var reason) => $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same",
+            var (rule, reason) when rule == VerdictRule.NotSynchronous => $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same",
             var (_, reason) => reason.ToString(),
         };
     }

@@ -82,7 +82,7 @@ public static class StoryText
         text.Append("\nWho could lead\n");
         List<IReadOnlyList<string>> rows = [.. story.Candidates.Select(verdict => (IReadOnlyList<string>)[
             verdict.Node.ToString(),
-            verdict.Node == story.To ? "won" : verdict.Eligible ? "eligible" : verdict.Rule == ElectionRules.DeclinedRule ? "declined" : "refused",
+            verdict.Node == story.To ? "won" : verdict.Eligible ? "eligible" : verdict.Rule == VerdictRule.Declined ? "declined" : "refused",
             verdict.Timeline.IsKnown ? verdict.Timeline.ToString() : "", verdict.EndOfWal.IsValid ? verdict.EndOfWal.ToString() : "",
             verdict.Timeline.IsKnown ? verdict.FailoverPriority.ToString(CultureInfo.InvariantCulture) : "", verdict.Node == story.To ? "" : verdict.Reason])];
         // Who is fenced is not waited for in an open election either.

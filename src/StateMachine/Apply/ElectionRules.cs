@@ -14,9 +14,6 @@ public sealed record ElectionResult(Stand? Winner, ImmutableArray<CandidateVerdi
 /// </summary>
 public static class ElectionRules
 {
-    /// <summary>The rule of the verdict on a node that did not stand, and said why.</summary>
-    public const string DeclinedRule = "election.declined";
-
     /// <summary>Judges an open election.</summary>
     public static ElectionResult Judge(ClusterState state, Vacancy vacancy)
     {
@@ -29,10 +26,10 @@ public static class ElectionRules
             else eligible.Add(stand);
         }
         bool IsWorkedOn(Stand stand) => state.Members.GetValueOrDefault(stand.Node) is { Maintenance: not null };
-        RefuseUnlessAlone(eligible, refused, stand => vacancy.Barred.Contains(stand.Node), "election.barred", Why.FailedBefore.Of());
-        RefuseUnlessAlone(eligible, refused, IsWorkedOn, "election.maintenance", Why.InMaintenance.Of());
+        RefuseUnlessAlone(eligible, refused, stand => vacancy.Barred.Contains(stand.Node), VerdictRule.Barred, Why.FailedBefore.Of());
+        RefuseUnlessAlone(eligible, refused, IsWorkedOn, VerdictRule.Maintenance, Why.InMaintenance.Of());
         foreach (Decline decline in vacancy.Declines.Values)
-            refused.Add(new(decline.Node, false, DeclinedRule, Grounds.Said(decline.Reason), default, default, 0));
+            refused.Add(new(decline.Node, false, VerdictRule.Declined, Grounds.Said(decline.Reason), default, default, 0));
 
         string? site = state.FeatureLevel < ClusterStateMachine.SitesLevel || vacancy.FormerHolder is not { } former ? null : SiteOf(state, former);
         bool IsLocal(Stand stand) => site is not null && SiteOf(state, stand.Node) == site;
@@ -42,12 +39,12 @@ public static class ElectionRules
         refused.Sort(static (left, right) => left.Node.CompareTo(right.Node));
         var verdicts = ImmutableArray.CreateBuilder<CandidateVerdict>(eligible.Count + refused.Count);
         for (int i = 0; i < eligible.Count; i++)
-            verdicts.Add(Verdict(eligible[i], true, "election.eligible", i == 0 ? Why.Won.Of() : WhyBehind(eligible[0], eligible[i], order)));
+            verdicts.Add(Verdict(eligible[i], true, VerdictRule.Eligible, i == 0 ? Why.Won.Of() : WhyBehind(eligible[0], eligible[i], order)));
         verdicts.AddRange(refused);
         return new(eligible.Count > 0 ? eligible[0] : null, verdicts.ToImmutable());
     }
 
-    private static CandidateVerdict Verdict(Stand stand, bool eligible, string rule, Grounds why) =>
+    private static CandidateVerdict Verdict(Stand stand, bool eligible, VerdictRule rule, Grounds why) =>
         new(stand.Node, eligible, rule, why, stand.Timeline, stand.EndOfWal, stand.FailoverPriority);
 
     /// <summary>
@@ -88,25 +85,25 @@ public static class ElectionRules
         return Why.EqualToWinner.Of();
     }
 
-    private static (string Rule, Grounds Why)? Refusal(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
+    private static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
     {
         if (vacancy.Candidate is { } candidate)
         {
-            if (stand.Node != candidate) return ("election.narrowed", Why.OpenToAnother.Of(candidate));
+            if (stand.Node != candidate) return (VerdictRule.Narrowed, Why.OpenToAnother.Of(candidate));
             if (vacancy.RequiredLsn.IsValid && stand.EndOfWal <= vacancy.RequiredLsn)
-                return ("election.shutdown-lsn", Why.ShutdownNotReached.Of(stand.EndOfWal, vacancy.RequiredLsn));
+                return (VerdictRule.ShutdownLsn, Why.ShutdownNotReached.Of(stand.EndOfWal, vacancy.RequiredLsn));
         }
         else if (state.Settings.Pause)
         {
-            return ("election.paused", Why.Paused.Of());
+            return (VerdictRule.Paused, Why.Paused.Of());
         }
-        if (stand.FailoverPriority <= 0) return ("election.nofailover", Why.NoFailover.Of(stand.FailoverPriority));
+        if (stand.FailoverPriority <= 0) return (VerdictRule.NoFailover, Why.NoFailover.Of(stand.FailoverPriority));
         return Fitness.Refusal(state, stand.Node, stand.Incarnation) ?? QuorumRefusal(state, vacancy, stand)
             ?? LineageRefusal(state, stand, highest) ?? LagRefusal(state, vacancy, stand);
     }
 
     /// <summary>In quorum mode enough of the synchronous set must have answered without being ahead.</summary>
-    private static (string, Grounds)? QuorumRefusal(ClusterState state, Vacancy vacancy, Stand stand)
+    private static (VerdictRule, Grounds)? QuorumRefusal(ClusterState state, Vacancy vacancy, Stand stand)
     {
         SyncState sync = state.Sync;
         if (sync.Quorum == 0 || sync.Leader is not { } leader || (stand.Node == leader && stand.Incarnation == sync.LeaderIncarnation)) return null;
@@ -119,7 +116,7 @@ public static class ElectionRules
         }
         return votes >= sync.Quorum
             ? null
-            : ("election.no-quorum", Why.NoQuorum.Of(votes, sync.Quorum));
+            : (VerdictRule.NoQuorum, Why.NoQuorum.Of(votes, sync.Quorum));
     }
 
     /// <summary>Whether a node has the shutdown checkpoint of a primary that stopped cleanly, hence everything: nobody need confirm it.</summary>
@@ -134,23 +131,13 @@ public static class ElectionRules
             ? other.EndOfWal <= stand.EndOfWal
             : stand.History.Any(fork => fork.Timeline == other.Timeline && fork.SwitchLsn >= other.EndOfWal);
 
-    private static (string, Grounds)? LineageRefusal(ClusterState state, Stand stand, TimelineId highest)
-    {
-        // Timelines are made elsewhere, and the log hears of them late.
-        if (state.IsStandbyCluster) return null;
-        if (state.LatestPromotion is not { } promotion)
-            return stand.Timeline == highest ? null : ("election.lineage", Why.TimelineBelowOther.Of(stand.Timeline, highest));
-        if (stand.Timeline < promotion.Timeline)
-            return ("election.lineage", Why.PromotionMissing.Of(stand.Timeline, promotion.Node, promotion.Timeline));
-        if (stand.Timeline > promotion.Timeline && !stand.History.Any(fork => fork.Timeline == promotion.Timeline))
-            return ("election.lineage", Why.TimelineMissing.Of(stand.Timeline, promotion.Timeline));
-        if (promotion.ParentTimeline.IsKnown
-            && !stand.History.Any(fork => fork.Timeline == promotion.ParentTimeline && fork.SwitchLsn == promotion.ForkLsn))
-            return ("election.lineage", Why.OtherFork.Of(promotion.ParentTimeline, promotion.ForkLsn, promotion.Node));
-        return null;
-    }
+    /// <summary>Before any promotion is recorded, the candidates alone tell which timeline is the cluster's.</summary>
+    private static (VerdictRule, Grounds)? LineageRefusal(ClusterState state, Stand stand, TimelineId highest) =>
+        state is { IsStandbyCluster: false, LatestPromotion: null } && stand.Timeline != highest
+            ? (VerdictRule.Lineage, Why.TimelineBelowOther.Of(stand.Timeline, highest))
+            : Fitness.OffLineage(state, stand.Timeline, stand.History);
 
-    private static (string, Grounds)? LagRefusal(ClusterState state, Vacancy vacancy, Stand stand)
+    private static (VerdictRule, Grounds)? LagRefusal(ClusterState state, Vacancy vacancy, Stand stand)
     {
         if (vacancy.Candidate is not null || !vacancy.LastLeaderLsn.IsValid) return null;
         // What it lacks comes from the remote primary, and that may have fewer bytes than before, after a failover of its own.
@@ -159,13 +146,13 @@ public static class ElectionRules
         if (state.FeatureLevel >= ClusterStateMachine.SynchronousLevel && state.Sync.Covers(stand.Node, stand.Incarnation)) return null;
         long lag = Lsn.Lag(stand.EndOfWal, vacancy.LastLeaderLsn);
         long limit = state.Settings.MaximumLagOnFailover;
-        return lag > limit ? ("election.lag", Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit)) : null;
+        return lag > limit ? (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit)) : null;
     }
 
     /// <summary>
     /// Who failed before, or is worked on, leads only when nobody else can: a primary that may fail again, or be switched off, is better than none.
     /// </summary>
-    private static void RefuseUnlessAlone(List<Stand> eligible, List<CandidateVerdict> refused, Predicate<Stand> isLast, string rule, Grounds why)
+    private static void RefuseUnlessAlone(List<Stand> eligible, List<CandidateVerdict> refused, Predicate<Stand> isLast, VerdictRule rule, Grounds why)
     {
         if (eligible.TrueForAll(isLast)) return;
         foreach (Stand stand in eligible.FindAll(isLast))

@@ -1,7 +1,9 @@
+using System.Collections.Immutable;
+
 namespace Patroni.Raft.StateMachine;
 
 /// <summary>
-/// What bars a node from leadership whatever WAL it has. One rulebook for whoever asks: the API and the command line before a handover, the primary before
+/// What bars a node from leadership however much WAL it has. One rulebook for whoever asks: the API and the command line before a handover, the primary before
 /// it stops for a candidate, and the election when it closes, so that no primary stops for a node that cannot win.
 /// </summary>
 public static class Fitness
@@ -10,11 +12,25 @@ public static class Fitness
     /// <param name="state">The applied state.</param>
     /// <param name="node">The node.</param>
     /// <param name="data">The life of its data.</param>
-    public static (string Rule, Grounds Why)? Refusal(ClusterState state, NodeName node, Incarnation data) =>
+    public static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, NodeName node, Incarnation data) =>
         Fenced(state, node) ?? OutsideTopology(state, node) ?? NotSynchronous(state, node, data);
 
-    /// <summary>The rule by which a node that may lack acknowledged commits is refused; an operator can overrule it.</summary>
-    public const string NotSynchronousRule = "election.not-synchronous";
+    /// <summary>The refusal of WAL that does not grow out of the newest recorded promotion, or null.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="timeline">The node's timeline; one that is not known is not judged.</param>
+    /// <param name="history">The history of that timeline; null where only a report is known, which has none: the number alone is judged then.</param>
+    public static (VerdictRule Rule, Grounds Why)? OffLineage(ClusterState state, TimelineId timeline, ImmutableArray<TimelineFork>? history)
+    {
+        // The timelines of a standby cluster are made elsewhere, and the log hears of them late.
+        if (state.IsStandbyCluster || !timeline.IsKnown || state.LatestPromotion is not { } promotion) return null;
+        if (timeline < promotion.Timeline) return (VerdictRule.Lineage, Why.PromotionMissing.Of(timeline, promotion.Node, promotion.Timeline));
+        if (history is not { } forks) return null;
+        if (timeline > promotion.Timeline && !forks.Any(fork => fork.Timeline == promotion.Timeline))
+            return (VerdictRule.Lineage, Why.TimelineMissing.Of(timeline, promotion.Timeline));
+        if (promotion.ParentTimeline.IsKnown && !forks.Any(fork => fork.Timeline == promotion.ParentTimeline && fork.SwitchLsn == promotion.ForkLsn))
+            return (VerdictRule.Lineage, Why.OtherFork.Of(promotion.ParentTimeline, promotion.ForkLsn, promotion.Node));
+        return null;
+    }
 
     /// <summary>Why a member would decline every election, by what it reports; null when it would stand.</summary>
     public static string? WhyDeclines(MemberReport report) =>
@@ -26,13 +42,13 @@ public static class Fitness
     /// <summary>Whether an operator fenced the node.</summary>
     public static bool IsFenced(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) is { Fence: not null };
 
-    private static (string, Grounds)? Fenced(ClusterState state, NodeName node) => IsFenced(state, node) ? ("election.fenced", Why.Fenced.Of()) : null;
+    private static (VerdictRule, Grounds)? Fenced(ClusterState state, NodeName node) => IsFenced(state, node) ? (VerdictRule.Fenced, Why.Fenced.Of()) : null;
 
     /// <summary>A primary without quorum may go on as long as this topology promises not to stand; nobody outside of it promised anything.</summary>
-    private static (string, Grounds)? OutsideTopology(ClusterState state, NodeName node) =>
+    private static (VerdictRule, Grounds)? OutsideTopology(ClusterState state, NodeName node) =>
         state.FailsafeTopology.IsEmpty || state.FailsafeTopology.ContainsKey(node)
             ? null
-            : ("election.failsafe", Why.OutsideTopology.Of());
+            : (VerdictRule.Failsafe, Why.OutsideTopology.Of());
 
     /// <summary>Whether an operator wants this very node to lead, and takes the loss of acknowledged commits for it.</summary>
     internal static bool AcceptsDataLoss(ClusterState state, NodeName node) => state.Handover is { AcceptsDataLoss: true } && IsWanted(state, node);
@@ -42,8 +58,8 @@ public static class Fitness
         state.Handover is { Kind: HandoverKind.Failover, Candidate: { } candidate } && candidate == node;
 
     /// <summary>In synchronous mode only the set and the primary it belongs to may hold every acknowledged commit.</summary>
-    private static (string, Grounds)? NotSynchronous(ClusterState state, NodeName node, Incarnation data) =>
+    private static (VerdictRule, Grounds)? NotSynchronous(ClusterState state, NodeName node, Incarnation data) =>
         state.Sync.Leader is not { } leader || state.Sync.Covers(node, data) || AcceptsDataLoss(state, node)
             ? null
-            : (NotSynchronousRule, Why.NotSynchronous.Of(leader));
+            : (VerdictRule.NotSynchronous, Why.NotSynchronous.Of(leader));
 }

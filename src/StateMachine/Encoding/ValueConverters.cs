@@ -58,6 +58,15 @@ public sealed class NodeNameConverter : TextValueConverter<NodeName>
     protected override NodeName Parse(string text) => new(text);
 }
 
+/// <summary>JSON form of <see cref="VerdictRule"/>.</summary>
+public sealed class VerdictRuleConverter : TextValueConverter<VerdictRule>
+{
+    /// <inheritdoc/>
+    protected override string Format(VerdictRule value) => value.Id;
+    /// <inheritdoc/>
+    protected override VerdictRule Parse(string text) => new(text);
+}
+
 /// <summary>JSON form of <see cref="Lsn"/>: PostgreSQL's text.</summary>
 public sealed class LsnConverter : TextValueConverter<Lsn>
 {

@@ -302,7 +302,8 @@ public sealed record ClusterWiped(string Reason) : ClusterEvent;
 /// <param name="EndOfWal">Its end of WAL.</param>
 /// <param name="FailoverPriority">Its priority.</param>
 public sealed record CandidateVerdict(
-    NodeName Node, bool Eligible, string Rule, [property: JsonPropertyName("reason")] Grounds Why, TimelineId Timeline, Lsn EndOfWal, int FailoverPriority)
+    NodeName Node, bool Eligible, VerdictRule Rule, [property: JsonPropertyName("reason")] Grounds Why, TimelineId Timeline, Lsn EndOfWal,
+    int FailoverPriority)
 {
     /// <summary>Why, in words.</summary>
     [JsonIgnore] public string Reason => Why.Sentence;

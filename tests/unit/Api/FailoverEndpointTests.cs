@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.StateMachine;
 using Xunit;
 
@@ -77,6 +78,23 @@ public sealed class FailoverEndpointTests
         Assert.Equal(412, status);
         Assert.StartsWith("switchover is not possible: no good candidates have been found", text);
         Assert.Contains(part, text);
+    }
+
+    [Fact]
+    public async Task While_nobody_leads_a_member_that_missed_a_promotion_is_neither_offered_nor_taken_for_a_failover()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        RecordedCluster.HandOver(api.Node, Node1);
+        LeaderLease lease = api.Node.Cluster.Lease;
+        api.Node.Do(new ExpireLeader(lease.Epoch, lease.LastRenewalIndex, false));
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), RecordedCluster.Report(2)));
+
+        var told = JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!["takeover"]!.AsArray();
+        Assert.False((bool)told.Single(static one => (string?)one!["name"] == "node2")!["fit"]!);
+        (int status, string text) = await api.SendAsync("POST", "/failover", """{"candidate":"node2"}""");
+        Assert.Equal(412, status);
+        Assert.Contains("timeline 1", text);
+        Assert.Null(api.Node.Cluster.State.Handover);
     }
 
     [Fact]

@@ -121,7 +121,7 @@ public sealed class ApplySafetyTests
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         cluster.Accept(cluster.Stand("c", 2000));
         cluster.Close();
-        Assert.Equal("election.paused", cluster.VerdictOf("c").Rule);
+        Assert.Equal("election.paused", cluster.VerdictOf("c").Rule.Id);
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null));
         Assert.Equal(new NodeName("b"), cluster.State.Leader);
         cluster.Refuse(OutcomeCode.RequestConflict, new RequestHandover(HandoverKind.Switchover, null, null, null, null));
@@ -137,7 +137,7 @@ public sealed class ApplySafetyTests
         cluster.Accept(cluster.Stand("a", 1000, incarnation: new(99)));
         cluster.Close();
         Assert.Null(cluster.State.Leader);
-        Assert.Equal("election.not-synchronous", cluster.VerdictOf("a").Rule);
+        Assert.Equal("election.not-synchronous", cluster.VerdictOf("a").Rule.Id);
     }
 
     [Fact]
@@ -164,8 +164,8 @@ public sealed class ApplySafetyTests
         cluster.Accept(cluster.Stand("d", 900));
         cluster.Close();
         Assert.Null(cluster.State.Leader);
-        Assert.Equal("election.no-quorum", cluster.VerdictOf("b").Rule);
-        Assert.Equal("election.no-quorum", cluster.VerdictOf("d").Rule);
+        Assert.Equal("election.no-quorum", cluster.VerdictOf("b").Rule.Id);
+        Assert.Equal("election.no-quorum", cluster.VerdictOf("d").Rule.Id);
     }
 
     [Fact]
@@ -177,7 +177,7 @@ public sealed class ApplySafetyTests
         cluster.Expire();
         cluster.Accept(cluster.Stand("c", 1000));
         cluster.Close();
-        Assert.Equal("election.failsafe", cluster.VerdictOf("c").Rule);
+        Assert.Equal("election.failsafe", cluster.VerdictOf("c").Rule.Id);
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(new NodeName("b"), cluster.State.Leader);
     }
@@ -197,7 +197,7 @@ public sealed class ApplySafetyTests
         cluster.Accept(cluster.Stand("a", 900));
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(new NodeName("a"), cluster.State.Leader);
-        Assert.Equal("election.barred", cluster.VerdictOf("b").Rule);
+        Assert.Equal("election.barred", cluster.VerdictOf("b").Rule.Id);
     }
 
     [Fact]
@@ -213,7 +213,7 @@ public sealed class ApplySafetyTests
         cluster.Expire();
         cluster.Accept(cluster.Stand("c", 10 * Limit - 1_400_000));
         cluster.Close();
-        Assert.Equal("election.lag", cluster.VerdictOf("c").Rule);
+        Assert.Equal("election.lag", cluster.VerdictOf("c").Rule.Id);
     }
 
     [Fact]

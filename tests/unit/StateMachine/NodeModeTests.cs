@@ -99,7 +99,7 @@ public sealed class NodeModeTests
         cluster.Accept(cluster.Stand("b", 9000));
         cluster.Accept(cluster.Stand("c", 1000));
         Assert.Equal(C, cluster.State.Leader);
-        Assert.Equal("election.maintenance", cluster.VerdictOf("b").Rule);
+        Assert.Equal("election.maintenance", cluster.VerdictOf("b").Rule.Id);
 
         TestCluster alone = Led();
         alone.Accept(new SetNodeMode(B, NodeMode.Maintenance, null));
@@ -124,7 +124,7 @@ public sealed class NodeModeTests
         Assert.Null(cluster.State.Leader);
         cluster.Accept(cluster.Stand("c", 1000));
         Assert.Equal(C, cluster.State.Leader);
-        Assert.Equal("election.fenced", cluster.VerdictOf("b").Rule);
+        Assert.Equal("election.fenced", cluster.VerdictOf("b").Rule.Id);
 
         TestCluster waiting = Led();
         waiting.Expire();
@@ -248,7 +248,7 @@ public sealed class NodeModeTests
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(stopped).Effects)).Command;
         Assert.Equal((VacancyReason.Fenced, new Lsn(1000)), (release.Reason, release.ShutdownLsn));
         cluster.Accept(release);
-        Assert.Equal("election.decline", NodeDecisions.Decide(cluster.View(A)).Rule);
+        Assert.Equal("election.decline", NodeDecisions.Decide(cluster.View(A)).Rule.Id);
         cluster.Accept(cluster.Stand("b", 2000));
         cluster.Accept(cluster.Stand("c", 2000));
         Assert.Equal(B, cluster.State.Leader);
