@@ -6,7 +6,7 @@ namespace Patroni.Raft.StateMachine;
 internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope, long index, Wording earlier)
 {
     private readonly ImmutableArray<EventRecord>.Builder events = ImmutableArray.CreateBuilder<EventRecord>();
-    private Transition<ClusterPhase, ClusterTrigger>? allowed;
+    private Transition? allowed;
 
     public ClusterState State { get; set; } = state;
 
@@ -50,18 +50,31 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     public Outcome Reject(Refusal refusal) => Reject(refusal.Code, refusal.Why);
 
     /// <summary>Asks the cluster's lifecycle whether the command may move it so; the refusal, or null.</summary>
-    public Outcome? Ask(ClusterTrigger trigger)
+    public Outcome? Ask(ClusterTrigger trigger) => Ask(ClusterLifecycle.Table, trigger);
+
+    /// <inheritdoc cref="Ask(ClusterTrigger)"/>
+    public Outcome? Ask(InitializationTrigger trigger) => Ask(InitializationLifecycle.Table, trigger);
+
+    /// <summary>Makes the move that was asked for last, or one that follows from it, and returns the id of the row used.</summary>
+    public string Move(ClusterTrigger trigger, Leadership next) => Move(ClusterLifecycle.Table, trigger, next);
+
+    /// <inheritdoc cref="Move(ClusterTrigger, Leadership)"/>
+    public string Move(InitializationTrigger trigger, Leadership next) => Move(InitializationLifecycle.Table, trigger, next);
+
+    private Outcome? Ask<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger)
+        where TTrigger : struct, Enum
     {
-        (allowed, Refusal? refusal) = ClusterLifecycle.Table.Fire(State.Leadership.Phase, trigger, Asked);
+        (allowed, Refusal? refusal) = table.Fire(State.Leadership.Phase, trigger, Asked);
         return refusal is null ? null : Reject(refusal);
     }
 
-    /// <summary>Makes the move that was asked for last, or one that follows from it, and returns the id of the row used.</summary>
-    public string Move(ClusterTrigger trigger, Leadership next)
+    private string Move<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger, Leadership next)
+        where TTrigger : struct, Enum
     {
-        if (allowed?.Trigger != trigger && Ask(trigger) is { } refusal)
+        bool isAllowed = allowed is Transition<ClusterPhase, TTrigger> asked && asked.Trigger.Equals(trigger);
+        if (!isAllowed && Ask(table, trigger) is { } refusal)
             throw new InvalidOperationException($"{trigger} does not move {State.Leadership.Phase}: {refusal.Reason}");
-        Transition<ClusterPhase, ClusterTrigger> row = allowed!;
+        var row = (Transition<ClusterPhase, TTrigger>)allowed!;
         if (row.From != State.Leadership.Phase || row.To != next.Phase)
             throw new InvalidOperationException($"Rule {row.Rule} leads from {row.From} to {row.To}, not from {State.Leadership.Phase} to {next.Phase}.");
         allowed = null;

@@ -7,8 +7,8 @@ public static partial class ClusterStateMachine
     private static Outcome Claim(ApplyContext context, ClaimInitialization c)
     {
         if (c.ClaimIndex != 0) return KeepClaim(context, c);
-        if (context.Ask(ClusterTrigger.Claim) is { } refusal) return refusal;
-        string rule = context.Move(ClusterTrigger.Claim, new Initializing(new(c.Node, context.Index, context.Index, c.TtlMs)));
+        if (context.Ask(InitializationTrigger.Claim) is { } refusal) return refusal;
+        string rule = context.Move(InitializationTrigger.Claim, new Initializing(new(c.Node, context.Index, context.Index, c.TtlMs)));
         context.Record(rule, new InitializationClaimed(c.Node, c.HasData));
         return context.Accept();
     }
@@ -17,32 +17,33 @@ public static partial class ClusterStateMachine
 
     private static Outcome KeepClaim(ApplyContext context, ClaimInitialization c)
     {
-        if (context.Ask(ClusterTrigger.KeepClaim) is { } refusal) return refusal;
-        context.Move(ClusterTrigger.KeepClaim, new Initializing(ClaimOf(context) with { LastRenewalIndex = context.Index, TtlMs = c.TtlMs }));
+        if (context.Ask(InitializationTrigger.KeepClaim) is { } refusal) return refusal;
+        context.Move(InitializationTrigger.KeepClaim, new Initializing(ClaimOf(context) with { LastRenewalIndex = context.Index, TtlMs = c.TtlMs }));
         return context.Accept();
     }
 
     private static Outcome Abandon(ApplyContext context, AbandonInitialization c)
     {
-        if (context.Ask(ClusterTrigger.AbandonClaim) is { } refusal) return refusal;
+        if (context.Ask(InitializationTrigger.AbandonClaim) is { } refusal) return refusal;
         InitializationClaim claim = ClaimOf(context);
-        string rule = context.Move(ClusterTrigger.AbandonClaim, new Uninitialized());
+        string rule = context.Move(InitializationTrigger.AbandonClaim, new Uninitialized());
         context.Record(rule, new InitializationAbandoned(claim.Node, false, Grounds.Said(ApplyContext.Brief(c.Reason))));
         return context.Accept();
     }
 
     private static Outcome ExpireClaim(ApplyContext context)
     {
-        if (context.Ask(ClusterTrigger.ExpireClaim) is { } refusal) return refusal;
+        if (context.Ask(InitializationTrigger.ExpireClaim) is { } refusal) return refusal;
         InitializationClaim claim = ClaimOf(context);
-        string rule = context.Move(ClusterTrigger.ExpireClaim, new Uninitialized());
+        string rule = context.Move(InitializationTrigger.ExpireClaim, new Uninitialized());
         context.Record(rule, new InitializationAbandoned(claim.Node, true, Why.ClaimNotRenewed.Of(claim.TtlMs)));
         return context.Accept();
     }
 
     private static Outcome Complete(ApplyContext context, CompleteInitialization c)
     {
-        if (context.Ask(c.GrantLeadership ? ClusterTrigger.CompleteAsLeader : ClusterTrigger.CompleteWithElection) is { } refusal) return refusal;
+        InitializationTrigger trigger = c.GrantLeadership ? InitializationTrigger.CompleteAsLeader : InitializationTrigger.CompleteWithElection;
+        if (context.Ask(trigger) is { } refusal) return refusal;
         context.State = context.State with { SystemIdentifier = c.SystemIdentifier, Config = new(c.ConfigJson, context.Index) };
         // Since an earlier cluster was removed people could write a wish into its empty configuration, which ends here.
         if (context.State.Following is not null) context.MoveFollowing(FollowingTrigger.Leave, null);
@@ -53,13 +54,13 @@ public static partial class ClusterStateMachine
         if (c.GrantLeadership)
         {
             LeaderLease lease = NewLease(context, c.Node, context.Id, default);
-            string rule = context.Move(ClusterTrigger.CompleteAsLeader, new Elected(lease));
+            string rule = context.Move(trigger, new Elected(lease));
             context.Record(rule, new LeaderElected(default, c.Node, lease.Epoch, []));
         }
         else
         {
             Vacancy vacancy = NewVacancy(context, VacancyReason.Adopted, Why.Adopted.Of(), null, default, null, default);
-            string rule = context.Move(ClusterTrigger.CompleteWithElection, new Vacant(vacancy));
+            string rule = context.Move(trigger, new Vacant(vacancy));
             context.Record(rule, new VacancyOpened(vacancy.Id, vacancy.Reason, vacancy.Why, null, default, default, default, null));
         }
         return context.Accept();
@@ -82,8 +83,9 @@ public static partial class ClusterStateMachine
 
     private static Outcome Wipe(ApplyContext context, WipeCluster c)
     {
-        if (context.Ask(ClusterTrigger.Wipe) is { } refusal) return refusal;
-        string rule = context.Move(ClusterTrigger.Wipe, new Uninitialized());
+        bool isBeingMade = context.State.Leadership is Initializing;
+        if ((isBeingMade ? context.Ask(InitializationTrigger.Wipe) : context.Ask(ClusterTrigger.Wipe)) is { } refusal) return refusal;
+        string rule = isBeingMade ? context.Move(InitializationTrigger.Wipe, new Uninitialized()) : context.Move(ClusterTrigger.Wipe, new Uninitialized());
         RetirePermanentSlots(context, DynamicConfiguration.Default);
         if (context.State.Handover is not null) context.MoveHandover(HandoverTrigger.Wipe, null, null);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Wipe, static () => SyncState.None);

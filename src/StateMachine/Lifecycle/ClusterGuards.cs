@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace Patroni.Raft.StateMachine;
 
 /// <summary>
-/// On which conditions a command moves the cluster's lifecycle, in the order in which they refuse. A condition that speaks of a claim, a vacancy or a lease
+/// On which conditions a command moves the cluster's lifecycle, in the order in which they refuse. A condition that speaks of a vacancy or a lease
 /// says nothing where there is none: there the table has no row, and refuses for that.
 /// </summary>
 internal static class ClusterGuards
@@ -11,23 +11,6 @@ internal static class ClusterGuards
     /// <summary>Conditions by trigger.</summary>
     public static IReadOnlyDictionary<ClusterTrigger, ImmutableArray<Guard>> All { get; } = new Dictionary<ClusterTrigger, ImmutableArray<Guard>>
     {
-        [ClusterTrigger.Claim] =
-        [
-            HasTerm,
-            Guard.For<ClaimInitialization>("all initial members have reported, and nobody's data would be passed over", static (asked, c) =>
-                asked.State.Leadership is Uninitialized && WhyNotReady(asked.State, c) is { } why ? new(OutcomeCode.NotReady, why) : null),
-        ],
-        [ClusterTrigger.KeepClaim] = [HasTerm, IsClaimant<ClaimInitialization>(static c => (c.ClaimIndex, c.Node))],
-        [ClusterTrigger.AbandonClaim] = [IsClaim<AbandonInitialization>(static c => c.ClaimIndex)],
-        [ClusterTrigger.ExpireClaim] =
-        [
-            IsClaim<ExpireInitialization>(static c => c.ClaimIndex),
-            Claimed<ExpireInitialization>("it was not renewed since", static (_, claim, c) => claim.LastRenewalIndex == c.LastRenewalIndex
-                ? null
-                : new(OutcomeCode.LeaseRenewed, Why.ClaimRenewed.Of(claim.LastRenewalIndex, c.LastRenewalIndex))),
-        ],
-        [ClusterTrigger.CompleteAsLeader] = Completes,
-        [ClusterTrigger.CompleteWithElection] = Completes,
         [ClusterTrigger.Stand] = [.. Answers<StandForElection>(static c => (c.Vacancy, c.Node)), .. Stands],
         [ClusterTrigger.Decline] = Answers<DeclineElection>(static c => (c.Vacancy, c.Node)),
         [ClusterTrigger.Withdraw] = Answers<WithdrawFromElection>(static c => (c.Vacancy, c.Node)),
@@ -78,20 +61,6 @@ internal static class ClusterGuards
     /// <summary>A condition that judges the lease in force.</summary>
     public static Guard Leased<TCommand>(string condition, Func<Asked, LeaderLease, TCommand, Refusal?> refuse)
         where TCommand : Command => Guard.For<TCommand>(condition, (asked, c) => asked.State.Lease is { } lease ? refuse(asked, lease, c) : null);
-
-    private static Guard HasTerm => Guard.For<ClaimInitialization>("the claim ends by itself", static (_, c) =>
-        c.TtlMs > 0 ? null : new(OutcomeCode.Invalid, Why.ClaimTtl.Of(c.TtlMs)));
-
-    private static ImmutableArray<Guard> Completes =>
-    [
-        IsClaimant<CompleteInitialization>(static c => (c.ClaimIndex, c.Node)),
-        Claimed<CompleteInitialization>("the data have a system identifier", static (_, _, c) =>
-            c.SystemIdentifier == 0 ? new(OutcomeCode.Invalid, Why.NoSystemIdentifier.Of()) : null),
-        Claimed<CompleteInitialization>("the first configuration is valid", static (asked, _, c) =>
-            ClusterStateMachine.ConfigProblem(asked.State, c.ConfigJson, ClusterStateMachine.FirstConfigurationLevel(asked.State)) is { } problem
-                ? new(OutcomeCode.InvalidConfiguration, problem)
-                : null),
-    ];
 
     /// <summary>A stand must speak of the data directory that the node reported last, and of this database cluster.</summary>
     private static ImmutableArray<Guard> Stands =>
@@ -240,54 +209,9 @@ internal static class ClusterGuards
         where TCommand : Command => Open<TCommand>("it speaks of the open vacancy", (_, vacancy, c) =>
             vacancy.Id == named(c) ? null : new(OutcomeCode.StaleVacancy, Why.OtherVacancy.Of(vacancy.Id, named(c))));
 
-    private static Guard IsClaim<TCommand>(Func<TCommand, long> named)
-        where TCommand : Command => Claimed<TCommand>("it speaks of the claim in force", (_, claim, c) =>
-            claim.ClaimIndex == named(c) ? null : new(OutcomeCode.StaleEpoch, Why.OtherClaim.Of(claim.ClaimIndex, named(c))));
-
-    private static Guard IsClaimant<TCommand>(Func<TCommand, (long ClaimIndex, NodeName Node)> named)
-        where TCommand : Command => Claimed<TCommand>("the node has the claim in force", (_, claim, c) =>
-            (claim.ClaimIndex, claim.Node) == named(c)
-                ? null
-                : new(OutcomeCode.StaleEpoch, Why.OtherClaimant.Of(claim.ClaimIndex, claim.Node, named(c).ClaimIndex, named(c).Node)));
-
-    private static Guard Claimed<TCommand>(string condition, Func<Asked, InitializationClaim, TCommand, Refusal?> refuse)
-        where TCommand : Command =>
-        Guard.For<TCommand>(condition, (asked, c) => asked.State.Leadership is Initializing { Claim: var claim } ? refuse(asked, claim, c) : null);
-
     private static Guard Open<TCommand>(string condition, Func<Asked, Vacancy, TCommand, Refusal?> refuse)
         where TCommand : Command => Guard.For<TCommand>(condition, (asked, c) => asked.State.Vacancy is { } vacancy ? refuse(asked, vacancy, c) : null);
 
     private static Guard Promoted<TCommand>(string condition, Func<Asked, Led, TCommand, Refusal?> refuse)
         where TCommand : Command => Guard.For<TCommand>(condition, (asked, c) => asked.State.Leadership is Led led ? refuse(asked, led, c) : null);
-
-    /// <summary>
-    /// How many of the initial members are not waited for. Configurations go on listing whom people removed; and after a cluster was removed every node is
-    /// known that may have its data.
-    /// </summary>
-    private static int NoMoreExpected(ClusterState state, ClaimInitialization c)
-    {
-        if (ClusterStateMachine.FirstConfigurationLevel(state) < ClusterStateMachine.LongMemoryLevel) return 0;
-        // Without a cluster only its removal writes this.
-        if (state.FailsafeVersion > 0) return c.ExpectedPeers;
-        return state.Events.Select(static record => record.Event).OfType<PeerRemoved>().Select(static removed => removed.Node).Distinct()
-            .Count(node => !state.Peers.ContainsKey(node));
-    }
-
-    /// <summary>The first formation needs all initial members; a member with data is adopted rather than overwritten by a new cluster.</summary>
-    private static Grounds? WhyNotReady(ClusterState state, ClaimInitialization c)
-    {
-        if (!state.Members.TryGetValue(c.Node, out Member? claimant)) return Why.ClaimantUnknown.Of(c.Node);
-        if (state.Peers.Count + NoMoreExpected(state, c) < c.ExpectedPeers)
-            return Why.InitialMembersMissing.Of(state.Peers.Count, c.ExpectedPeers);
-        foreach (Peer peer in state.Peers.Values)
-        {
-            if (peer.Kind != PeerKind.Data) continue;
-            if (!state.Members.TryGetValue(peer.Name, out Member? member)) return Why.DataUnknown.Of(peer.Name);
-            if (!c.HasData && member.Report.SystemIdentifier != 0)
-                return Why.DataFound.Of(peer.Name, member.Report.SystemIdentifier);
-            if (claimant.Report.SystemIdentifier == member.Report.SystemIdentifier && claimant.Report.Timeline < member.Report.Timeline)
-                return Why.NewerDataFound.Of(peer.Name, member.Report.Timeline, claimant.Report.Timeline, c.Node);
-        }
-        return null;
-    }
 }

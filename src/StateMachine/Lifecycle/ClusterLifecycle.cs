@@ -3,18 +3,6 @@ namespace Patroni.Raft.StateMachine;
 /// <summary>What moves the cluster's lifecycle.</summary>
 public enum ClusterTrigger
 {
-    /// <summary>A node claimed the right to initialize.</summary>
-    Claim,
-    /// <summary>The claimant kept its claim.</summary>
-    KeepClaim,
-    /// <summary>The claim was given back.</summary>
-    AbandonClaim,
-    /// <summary>The claim expired.</summary>
-    ExpireClaim,
-    /// <summary>The cluster exists and the claimant leads it.</summary>
-    CompleteAsLeader,
-    /// <summary>The cluster exists and an election decides who leads it.</summary>
-    CompleteWithElection,
     /// <summary>A node stands for election.</summary>
     Stand,
     /// <summary>A node does not stand.</summary>
@@ -61,20 +49,11 @@ public enum ClusterTrigger
     Unblock,
 }
 
-/// <summary>The lifecycle of the cluster as one table; <c>docs/lifecycle.md</c> is generated from it.</summary>
+/// <summary>The leadership of a cluster that exists (<see cref="InitializationLifecycle"/>) as one table; <c>docs/lifecycle.md</c> is generated from it.</summary>
 public static class ClusterLifecycle
 {
     /// <summary>The table.</summary>
     public static LifecycleTable<ClusterPhase, ClusterTrigger> Table { get; } = new([
-        new(ClusterPhase.Uninitialized, ClusterTrigger.Claim, ClusterPhase.Initializing, "init.claim",
-            "a node may create or adopt the cluster; nobody else may at the same time"),
-        new(ClusterPhase.Initializing, ClusterTrigger.KeepClaim, ClusterPhase.Initializing, "init.keep-claim", "the claimant is still at work"),
-        new(ClusterPhase.Initializing, ClusterTrigger.AbandonClaim, ClusterPhase.Uninitialized, "init.abandon",
-            "the bootstrap failed and the claim was given back"),
-        new(ClusterPhase.Initializing, ClusterTrigger.ExpireClaim, ClusterPhase.Uninitialized, "init.expire", "the claimant stopped renewing its claim"),
-        new(ClusterPhase.Initializing, ClusterTrigger.CompleteAsLeader, ClusterPhase.Elected, "init.complete", "the cluster exists; its creator leads"),
-        new(ClusterPhase.Initializing, ClusterTrigger.CompleteWithElection, ClusterPhase.Vacant, "init.adopt",
-            "existing standbys were adopted; an election decides"),
         new(ClusterPhase.Vacant, ClusterTrigger.Stand, ClusterPhase.Vacant, "election.answer", "a node told what it has"),
         new(ClusterPhase.Vacant, ClusterTrigger.Decline, ClusterPhase.Vacant, "election.answer", "a node told why it does not stand"),
         new(ClusterPhase.Vacant, ClusterTrigger.Withdraw, ClusterPhase.Vacant, "election.answer", "what a node told does not hold any more"),
@@ -109,7 +88,6 @@ public static class ClusterLifecycle
         new(ClusterPhase.Led, ClusterTrigger.ReportStandby, ClusterPhase.Led, "leader.follows-on", "the remote primary has another timeline"),
         new(ClusterPhase.Led, ClusterTrigger.LeaveRemote, ClusterPhase.Elected, "cluster.leave-remote",
             "the standby cluster follows nobody any more; its leader is to be promoted"),
-        new(ClusterPhase.Initializing, ClusterTrigger.Wipe, ClusterPhase.Uninitialized, "cluster.wipe", "an operator removed the cluster"),
         new(ClusterPhase.Vacant, ClusterTrigger.Wipe, ClusterPhase.Uninitialized, "cluster.wipe", "an operator removed the cluster"),
     ], ClusterGuards.All, static (_, asked) => Illegal(asked));
 

@@ -5,7 +5,7 @@ namespace Patroni.Raft.StateMachine;
 
 /// <summary>
 /// Where the cluster is in its lifecycle. Exactly one case holds at any log index, and each case carries only its own data;
-/// the moves between them are the rows of <see cref="ClusterLifecycle"/>.
+/// the moves between them are the rows of <see cref="InitializationLifecycle"/> and <see cref="ClusterLifecycle"/>.
 /// </summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "phase")]
 [JsonDerivedType(typeof(Uninitialized), "uninitialized")]

@@ -138,7 +138,8 @@ public sealed class ApplyInvariants
     private static void CheckLifecycle(ClusterState before, ApplyResult result)
     {
         ClusterPhase from = before.Leadership.Phase, to = result.State.Leadership.Phase;
-        Assert.True(from == to || ClusterLifecycle.Table.Rows.Any(row => row.From == from && row.To == to), $"{from} to {to}");
+        Assert.True(from == to || ClusterLifecycle.Table.Rows.Any(row => row.From == from && row.To == to)
+            || InitializationLifecycle.Table.Rows.Any(row => row.From == from && row.To == to), $"{from} to {to}");
         if (result.State.Leadership is Led led) Assert.True(led.Lease.OwnRenewal && led.Promotion.Epoch == led.Lease.Epoch);
     }
 
@@ -147,7 +148,9 @@ public sealed class ApplyInvariants
     {
         ClusterState after = result.State;
         Taken.UnionWith(result.Moves);
-        Follow<ClusterPhase, ClusterTrigger>(result.Moves, before.Leadership.Phase, after.Leadership.Phase, SameLeadership(before, after));
+        if (before.Leadership is Uninitialized or Initializing)
+            Follow<ClusterPhase, InitializationTrigger>(result.Moves, before.Leadership.Phase, after.Leadership.Phase, SameLeadership(before, after));
+        else Follow<ClusterPhase, ClusterTrigger>(result.Moves, before.Leadership.Phase, after.Leadership.Phase, SameLeadership(before, after));
         Follow<HandoverState, HandoverTrigger>(result.Moves, HandoverLifecycle.StateOf(before.Handover), HandoverLifecycle.StateOf(after.Handover),
             before.Handover == after.Handover);
         Follow<ClientState, ClientTrigger>(result.Moves, ClientLifecycle.StateOf(before.HeldClients), ClientLifecycle.StateOf(after.HeldClients),

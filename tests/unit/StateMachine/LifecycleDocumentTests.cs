@@ -14,6 +14,7 @@ public sealed class LifecycleDocumentTests
     [Fact]
     public void A_move_without_a_row_is_refused_and_one_with_a_row_leads_where_it_says()
     {
+        CheckTable(InitializationLifecycle.Table);
         CheckTable(ClusterLifecycle.Table);
         CheckTable(MemberLifecycle.Table);
         CheckTable(SyncSetLifecycle.Table);
@@ -39,7 +40,8 @@ public sealed class LifecycleDocumentTests
     [Fact]
     public void Every_state_can_be_reached_and_every_trigger_is_used()
     {
-        CheckReach(ClusterLifecycle.Table.Rows, ClusterPhase.Uninitialized);
+        CheckReach(InitializationLifecycle.Table.Rows, ClusterPhase.Uninitialized, except: ClusterPhase.Led);
+        CheckReach(ClusterLifecycle.Table.Rows, ClusterPhase.Elected, except: ClusterPhase.Initializing);
         CheckReach(MemberLifecycle.Table.Rows, MemberPresence.Unknown);
         CheckReach(HandoverLifecycle.Table.Rows, HandoverState.None);
         CheckReach(SyncSetLifecycle.Table.Rows, SyncSetState.Off);
@@ -74,7 +76,7 @@ public sealed class LifecycleDocumentTests
         }
     }
 
-    private static void CheckReach<TState, TTrigger>(IReadOnlyList<Transition<TState, TTrigger>> rows, TState start)
+    private static void CheckReach<TState, TTrigger>(IReadOnlyList<Transition<TState, TTrigger>> rows, TState start, params TState[] except)
         where TState : struct, Enum
         where TTrigger : struct, Enum
     {
@@ -82,7 +84,7 @@ public sealed class LifecycleDocumentTests
         while (rows.Any(row => reached.Contains(row.From) && reached.Add(row.To)))
         {
         }
-        Assert.Equal(Enum.GetValues<TState>().Order(), reached.Order());
+        Assert.Equal(Enum.GetValues<TState>().Except(except).Order(), reached.Order());
         Assert.Equal(Enum.GetValues<TTrigger>().Order(), rows.Select(static row => row.Trigger).Distinct().Order());
     }
 
@@ -96,8 +98,12 @@ public sealed class LifecycleDocumentTests
             "A move that has no row here is refused by the replicated state machine, on every node alike. No state of a lifecycle changes without a row, and "
                 + "every row is taken by some command: a test plays random logs until it has seen both.\n");
         text.Append("Every event in the history (`GET /events`) carries the id of the rule that produced it.\n\n");
-        Append(text, "Cluster", "Where leadership over PostgreSQL stands. Exactly one of these states holds at any index of the log.",
-            ClusterLifecycle.Table.Rows, ClusterPhase.Uninitialized);
+        Append(text, "Initialization", "From no cluster to its first leader or election, where the next table goes on.",
+            InitializationLifecycle.Table.Rows, ClusterPhase.Uninitialized);
+        Append(text, InitializationLifecycle.Table.Guards);
+        text.Append('\n');
+        Append(text, "Cluster", "Where leadership over PostgreSQL stands. Exactly one state of these two tables holds at any index of the log.",
+            ClusterLifecycle.Table.Rows, ClusterPhase.Elected);
         Append(text, ClusterLifecycle.Table.Guards);
         text.Append('\n');
         Append(text, "Standby cluster", "Whom the cluster follows outside of it. It has no conditions of its own: those of FollowRemote above hold for Begin.",
