@@ -78,6 +78,15 @@ internal sealed class BrokenRules(World world, SimNode node)
     /// <summary>What the node says when an action begins, without the arming.</summary>
     public NodeOutput Begin(NodeOutput output) => world.Breaks(Mutation.ArmedByObservation) ? output with { First = [] } : output;
 
+    /// <summary>What the node reads of its clocks, without the comparison of the two.</summary>
+    public ClockReading? Read(ClockReading clocks) => world.Breaks(Mutation.ClocksNotCompared) ? null : clocks;
+
+    /// <summary>Until when <c>/primary</c> answers, without an end.</summary>
+    public long AnswerUntil(long fenceStartMs) => world.Breaks(Mutation.PrimaryAnsweredPastDeadline) ? long.MaxValue : fenceStartMs;
+
+    /// <summary>Whether <c>/primary</c> knows that the standbys have disconnected, without that knowledge.</summary>
+    public bool Silence(bool isSilenced) => isSilenced && !world.Breaks(Mutation.SilencedPrimaryOffered);
+
     private ConfigDocument WithoutIgnoredSlots() =>
         unguarded?.Version == State.Config.Version
             ? unguarded

@@ -27,6 +27,9 @@ internal sealed class GuardModel(World world, SimHost host)
     /// <summary>Whether it should be there and is not.</summary>
     public bool IsMissing => world.Options.Guard && isDown;
 
+    /// <summary>Whether the agent takes a lease that it told for known here.</summary>
+    public bool Acknowledges => !IsMissing || world.Breaks(Mutation.GuardNotRestored);
+
     /// <summary>Since when there is none and no other can be started, on the clock of the host; null while there is one, or will be at once.</summary>
     public long? MissingSinceMs => missingSince is { } since ? host.Clock.Local(since) : null;
 

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine;
+using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 
 namespace Patroni.Raft.Simulation;
@@ -66,20 +67,10 @@ public sealed class Scenarios
             .GiveUp(new(Term, Self, VacancyReason.Shutdown, "", default, null))
             .Observe(Self, state);
         Assert.Null(keeper.Held);
-        NodeView view = new()
+        NodeView view = NodeViews.Of(state, Self, new ServerStopped(), new PresentData(new(1), 1, new(1), false, true, default), 1_100) with
         {
-            Self = Self,
-            NowMs = 1_100,
-            UnixNowMs = 0,
-            State = state,
-            StateIsCurrent = true,
             Lease = keeper.Held,
             Released = keeper.Released,
-            Data = new PresentData(new(1), 1, new(1), false, true, default),
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            Traits = new(),
-            Report = new(),
         };
         Assert.Null(RoutineProposals.Renewal(view, RoutineMemory.Empty));
         Assert.Equal(new GiveAway(keeper.Released!), Assert.Single(NodeDecisions.Decide(view).Effects));
@@ -114,19 +105,9 @@ public sealed class Scenarios
 
     private static readonly NodeName Other = new("n2");
 
-    private static NodeView Standby(ClusterState state, NodeName? upstream, uint timeline, params TimelineFork[] history) => new()
-    {
-        Self = Self,
-        NowMs = 1_000,
-        UnixNowMs = 0,
-        State = state,
-        StateIsCurrent = true,
-        Data = new PresentData(new(1), 1, new(timeline), true, false, new(500)),
-        Server = new StandbyServer(new(timeline), new(500), new(500), upstream, false, [.. history]),
-        MayBeWritable = false,
-        Traits = new(),
-        Report = new(),
-    };
+    private static NodeView Standby(ClusterState state, NodeName? upstream, uint timeline, params TimelineFork[] history) =>
+        NodeViews.Of(state, Self, new StandbyServer(new(timeline), new(500), new(500), upstream, false, [.. history]),
+            new PresentData(new(1), 1, new(timeline), true, false, new(500)), 1_000);
 
     private static ClusterState LedByOther(Promotion promotion) => ClusterState.Empty with
     {

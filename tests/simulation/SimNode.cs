@@ -67,15 +67,15 @@ internal sealed class SimNode : SimHost
 
     /// <summary>What <c>/primary</c> answers now, from the agent's last knowledge.</summary>
     public bool AnswersAsPrimary =>
-        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && !isSilenced && State.Leadership is Led { Lease: var lease }
+        AgentUp && !IsFrozen && !IsInDoubt && HasPostgres && Pg.State == Processes.Primary && !isSilenced && State.Leadership is Led
             && Held is { } held
-        && (world.Breaks(Mutation.PrimaryAnsweredPastDeadline)
-            ? lease.Holder == Name
-            : HeldLease.AnswersAsLeader(State, Name, held.Epoch, held.FenceStartMs, LocalMs));
+            && HeldLease.AnswersAsLeader(State, Name, held.Epoch, Broken.AnswerUntil(held.FenceStartMs), LocalMs);
 
     /// <summary>What <c>/primary</c> looks at: the core's doubt, and whether its next turn will doubt.</summary>
     private bool IsInDoubt =>
-        !world.Breaks(Mutation.ClocksNotCompared) && (Core.State.Lease.IsInDoubt || Core.State.Clocks.HasJumped(LocalMs, WallClock, State.Settings.TtlMs));
+        Core.State.Lease.IsInDoubt || (ReadClocks(LocalMs) is { } read && Core.State.Clocks.HasJumped(read.BootMs, read.UnixMs, State.Settings.TtlMs));
+
+    private ClockReading? ReadClocks(long now) => Broken.Read(new(now, WallClock));
 
     protected override bool IsBusy => executor.Running is not null || fencing;
 
@@ -131,7 +131,7 @@ internal sealed class SimNode : SimHost
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
-        isSilenced = PledgeRules.IsSilenced(output.View!) && !world.Breaks(Mutation.SilencedPrimaryOffered);
+        isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!));
         marks.Keep(output.Mark);
         output = Broken.Say(seen, output);
         if (output.Awaited is { } standbys) awaited.Keep(standbys);
@@ -153,7 +153,7 @@ internal sealed class SimNode : SimHost
         LeadsGroup = Log.BelievesToLead,
         StartedMs = startedMs,
         LookedMs = now,
-        Clocks = world.Breaks(Mutation.ClocksNotCompared) ? null : new(now, WallClock),
+        Clocks = ReadClocks(now),
         DataProbe = DataDisk.Probe(startedMs),
         RaftProbe = RaftDisk.Probe(startedMs),
         Promised = Promises.TakePromised(),
@@ -218,7 +218,7 @@ internal sealed class SimNode : SimHost
             case SetArming arming:
                 Arm(arming.IsArmed);
                 return true;
-            case TellLease { IsRequired: true } when Guard.IsMissing && !world.Breaks(Mutation.GuardNotRestored):
+            case TellLease { IsRequired: true } when !Guard.Acknowledges:
                 world.Trace.Add(world.Now, Name.Value, "the guard does not acknowledge the lease; what depends on it is not proposed");
                 return false;
             case TellLease tell:

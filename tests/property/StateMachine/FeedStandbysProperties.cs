@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
 using Patroni.Raft.StateMachine;
+using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;
@@ -77,18 +78,11 @@ public sealed class FeedStandbysProperties
         };
     }
 
-    private static NodeView View(ClusterState state, ImmutableArray<ReplicationSlot> slots, ulong end, long nowMs) => new()
-    {
-        Self = Self,
-        NowMs = nowMs,
-        UnixNowMs = 1,
-        State = state,
-        StateIsCurrent = true,
-        Data = new NoData(),
-        Server = new PrimaryServer(new(1), new(end), new(1), new(900), []),
-        MayBeWritable = true,
-        Traits = new(),
-        Report = new() { ServerVersion = 170002 },
-        Slots = slots,
-    };
+    private static NodeView View(ClusterState state, ImmutableArray<ReplicationSlot> slots, ulong end, long nowMs) =>
+        NodeViews.Of(state, Self, new PrimaryServer(new(1), new(end), new(1), new(900), []), nowMs: nowMs) with
+        {
+            MayBeWritable = true,
+            Report = new() { ServerVersion = 170002 },
+            Slots = slots,
+        };
 }

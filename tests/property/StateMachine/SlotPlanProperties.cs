@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
 using Patroni.Raft.StateMachine;
+using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;
@@ -89,20 +90,13 @@ public sealed class SlotPlanProperties
         },
     ];
 
-    private static NodeView View(ClusterState state, NodeName self, ImmutableArray<ReplicationSlot> slots) => new()
+    private static NodeView View(ClusterState state, NodeName self, ImmutableArray<ReplicationSlot> slots)
     {
-        Self = self,
-        NowMs = 1,
-        UnixNowMs = 1,
-        State = state,
-        StateIsCurrent = true,
-        Data = new NoData(),
-        Server = state.Leader == self ? new PrimaryServer(new(1), End, new(1), new(900), []) : new StandbyServer(new(1), End, End, null, true, []),
-        MayBeWritable = false,
-        Traits = new(),
-        Report = new(),
-        Slots = slots,
-    };
+        ServerView server = state.Leader == self
+            ? new PrimaryServer(new(1), End, new(1), new(900), [])
+            : new StandbyServer(new(1), End, End, null, true, []);
+        return NodeViews.Of(state, self, server, nowMs: 1) with { Slots = slots };
+    }
 
     /// <summary>What PostgreSQL does with the plan: a new slot begins at the last checkpoint.</summary>
     private static ImmutableArray<ReplicationSlot> Run(NodeView view)

@@ -24,6 +24,14 @@ public sealed class ArmingTests
     };
 
     [Fact]
+    public void A_fence_disarms_only_when_nothing_is_left_and_no_action_could_start_PostgreSQL_after_it()
+    {
+        Assert.True(Arming.EndsWithFence(isNothingLeft: true, null));
+        Assert.False(Arming.EndsWithFence(isNothingLeft: false, null));
+        Assert.All(Enum.GetValues<ActionKind>(), static action => Assert.False(Arming.EndsWithFence(isNothingLeft: true, action)));
+    }
+
+    [Fact]
     public void A_managed_primary_without_a_provable_lease_is_armed_and_fenced_without_a_quorum()
     {
         ArmingView started = Started(Primary, isManaged: true);

@@ -157,19 +157,11 @@ internal sealed class TestCluster
     public static NodeName? Name(string? name) => name is null ? null : new NodeName(name);
 
     /// <summary>What a node without a lease sees; a test says what else is different.</summary>
-    public NodeView View(NodeName self, ServerView? server = null, DataView? data = null) => new()
+    public NodeView View(NodeName self, ServerView? server = null, DataView? data = null)
     {
-        Self = self,
-        NowMs = 100_000,
-        UnixNowMs = 0,
-        State = State,
-        StateIsCurrent = true,
-        Data = data ?? new PresentData(Data(self.Value), SystemIdentifier, new(1), true, false, new(1000)),
-        Server = server ?? new ServerStopped(),
-        MayBeWritable = false,
-        Traits = new(),
-        Report = Report(self.Value),
-    };
+        data ??= new PresentData(Data(self.Value), SystemIdentifier, new(1), true, false, new(1000));
+        return NodeViews.Of(State, self, server ?? new ServerStopped(), data) with { Report = Report(self.Value) };
+    }
 
     /// <summary>The same for the holder of a renewed lease that has five more seconds.</summary>
     public static NodeView Holding(NodeView view) => view with
