@@ -171,7 +171,7 @@ public sealed class ApiHost : IAsyncDisposable
         app.MapSite(api);
         app.MapFailsafe(api, access);
         app.MapConfig(api, access);
-        app.MapFailover(api, access);
+        app.MapHandover(api, access);
         app.MapOperations(api, access);
         app.MapModes(api, access);
         app.MapEvents(api, access);

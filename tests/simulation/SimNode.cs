@@ -180,7 +180,7 @@ internal sealed class SimNode : SimHost
         IsManaged = Pg.IsManaged,
         Server = Pg.Server(Clock.Local(Pg.SinceMs)),
         MayBeWritable = MayBeWritable,
-        Running = executor.Running?.Kind,
+        RunningAction = executor.Running?.Kind,
         CopiedLeader = executor.Running?.CopiedLeader,
         IsOutdated = fencing,
         Mark = Pg.HasData ? Pg.Mark : null,

@@ -107,7 +107,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Horizons = parts.Horizons.Latest,
             ToldSlots = parts.Rounds.SlotsOf(state),
             Names = seen is { Status: { } asked, AreNamesManaged: { } managed } ? new(asked.SynchronousStandbyNames, managed) : null,
-            Running = underWay?.Kind,
+            RunningAction = underWay?.Kind,
             CopiedLeader = underWay?.CopiedLeader,
             Interrupts = parts.Executor.Interrupts,
             StartsNewCluster = startsNewCluster,
@@ -135,7 +135,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ServerVersion = status?.ServerVersion ?? ServerVersion,
             TagsJson = MemberTags.WithVip(node.TagsJson, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
             PendingRestartJson = PendingRestart(status),
-            Progress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
+            ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
             Note = parts.Fencing.LeaseProblem.Length > 0
                 ? $"the lease file cannot be written: {parts.Fencing.LeaseProblem}"
                 : parts.Configuration.Trouble(status) is { Length: > 0 } trouble ? trouble

@@ -84,7 +84,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Site = SiteView.Of(view, seen.Status),
             Rule = decided.Rule,
             Reason = decided.Reason,
-            Progress = parts.Actions.Progress,
+            ActionProgress = parts.Actions.Progress,
             Raft = RaftViews.Of(figures),
             IsRemoved = voter.Raft.IsRemoved,
             Upstream = (view.Server as StandbyServer)?.Upstream,

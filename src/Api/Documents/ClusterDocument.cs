@@ -52,7 +52,7 @@ internal static class ClusterDocument
         long? absentSince = StateReadings.AbsentSinceUnixMs(state, member);
         // What it said of itself last is the past, but for its addresses and its timeline, which tools read of every member.
         MemberReport report = absentSince is null ? member.Report
-            : member.Report with { ReplicationState = "", PendingRestartJson = "", ReceiveLsn = default, ReplayLsn = default, Progress = "", Note = "" };
+            : member.Report with { ReplicationState = "", PendingRestartJson = "", ReceiveLsn = default, ReplayLsn = default, ActionProgress = "", Note = "" };
         string role = RoleOf(state, member);
         writer.BeginObject();
         writer.Key("name").Text(member.Name.Value);
@@ -88,11 +88,11 @@ internal static class ClusterDocument
             WriteLag(writer, "replay_lsn", "replay_lag", report.ReplayLsn, leaderLsn);
             WriteLag(writer, "lsn", "lag", report.ReachedLsn, leaderLsn);
         }
-        if (report.Progress.Length > 0 || report.Note.Length > 0 || absentSince is not null || member.IsSetAside)
+        if (report.ActionProgress.Length > 0 || report.Note.Length > 0 || absentSince is not null || member.IsSetAside)
         {
             writer.Key("raft").BeginObject();
             if (absentSince is { } since) writer.Key("absent_since").Text(PythonTime.IsoFormat(since));
-            if (report.Progress.Length > 0) writer.Key("job").Text(report.Progress);
+            if (report.ActionProgress.Length > 0) writer.Key("job").Text(report.ActionProgress);
             if (report.Note.Length > 0) writer.Key("note").Text(report.Note);
             ModeDocument.Write(writer, member);
             writer.EndObject();

@@ -22,7 +22,7 @@ internal static class StateDocument
         writer.Key("config").Raw(state.Config.Json);
         writer.Key("config_version").Number(state.Config.Version);
         writer.Key("failover");
-        WriteFailover(writer, state.Handover);
+        WriteHandover(writer, state.Handover);
         WriteSync(writer, state.Sync);
         writer.Key("sync_set").Raw(JsonSerializer.SerializeToUtf8Bytes(state.Sync, StateJson.Default.SyncState));
         writer.Key("history");
@@ -89,7 +89,7 @@ internal static class StateDocument
         writer.EndObject();
     }
 
-    private static void WriteFailover(PythonJsonWriter writer, HandoverRequest? request)
+    private static void WriteHandover(PythonJsonWriter writer, HandoverRequest? request)
     {
         if (request is null)
         {

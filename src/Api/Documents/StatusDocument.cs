@@ -126,7 +126,7 @@ internal static class StatusDocument
         if (snapshot.Upstream is { } upstream) writer.Key("upstream").Text(upstream.Value);
         writer.Key("rule").Text(snapshot.Rule?.Id ?? "");
         writer.Key("reason").Text(snapshot.Reason);
-        if (snapshot.Progress.Length > 0) writer.Key("job").Text(snapshot.Progress);
+        if (snapshot.ActionProgress.Length > 0) writer.Key("job").Text(snapshot.ActionProgress);
         if (snapshot.ArchiveWaiting > 1) writer.Key("archive_waiting").Number(snapshot.ArchiveWaiting);
         if (snapshot.Postgres?.Transactions is { } open && (open.OldestSeconds >= NotableSeconds || open.Prepared > 0))
             WriteTransactions(writer.Key("transactions"), open);

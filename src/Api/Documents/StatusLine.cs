@@ -43,7 +43,7 @@ public static class StatusLine
         if (snapshot.Report.DiskTrouble.Length > 0) return snapshot.Report.DiskTrouble;
         if (snapshot.Report.Note.Length > 0) return snapshot.Report.Note;
         if (snapshot.Refusal.Length > 0) return snapshot.Refusal;
-        if (snapshot.Progress.Length > 0) return snapshot.Progress;
+        if (snapshot.ActionProgress.Length > 0) return snapshot.ActionProgress;
         if (snapshot.State.Settings.Pause) return "the cluster is paused";
         if (snapshot.State.Lease is null) return snapshot.Reason.Length > 0 ? $"nobody leads; {snapshot.Reason}" : "nobody leads";
         return snapshot.IsWitness || snapshot.Rule?.Kind == RuleKind.Rest ? "" : snapshot.Reason;

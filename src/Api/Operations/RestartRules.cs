@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Failover;
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine;

@@ -73,7 +73,7 @@ public sealed record CallbackWatch
         // It was killed while no agent was there to say so. The report may come when its replacement is under way.
         if (Server == Phase.Unknown && view.Fenced is not null && !Leads(view)) return End(view, CallbackRole.Primary);
         // A copy may take hours: who was told of a primary must not wait so long to hear that it is none.
-        if (view.Running is ActionKind.Rewind or ActionKind.Clone or ActionKind.RemoveData && Told == CallbackRole.Primary
+        if (view.RunningAction is ActionKind.Rewind or ActionKind.Clone or ActionKind.RemoveData && Told == CallbackRole.Primary
             && view.NowMs - EndedMs >= StopScriptMs) return Demote();
         if (view.IsBusy) return (this, null);
         return view.Server switch

@@ -51,7 +51,8 @@ public static class ClientRules
         if (IsOverdue(view)) return true;
         if (!view.StateIsCurrent || view.ClientWatch.OverAtMs is not { } over) return false;
         return view.NowMs - over >= OthersWaitMs
-            || (view.State.Leader == view.Self && view.Server is PrimaryServer && !(view.Interrupts && view.Running is ActionKind.Stop or ActionKind.Restart));
+            || (view.State.Leader == view.Self && view.Server is PrimaryServer
+                && !(view.Interrupts && view.RunningAction is ActionKind.Stop or ActionKind.Restart));
     }
 }
 

@@ -113,7 +113,7 @@ public static partial class NodeDecisions
         string reason = view.Lease is null
             ? "PostgreSQL may be writable and this node holds no lease"
             : $"PostgreSQL may be writable and the lease of epoch {view.Lease.Epoch} is over";
-        return view.Running is null
+        return view.RunningAction is null
             ? Decision.Do(NodeRule.FenceNoLease, reason, new Fence())
             : Decision.Do(NodeRule.FenceNoLease, reason, new CancelAction(), new Fence());
     }
@@ -138,7 +138,7 @@ public static partial class NodeDecisions
 
     private static Decision? Busy(NodeView view)
     {
-        if (view.Running is not { } action)
+        if (view.RunningAction is not { } action)
             return view.IsOutdated ? Decision.Wait(NodeRule.ActionLookAgain, "PostgreSQL is looked at once more after what was done to it last") : null;
         if (action == ActionKind.Initialize && !(view.State.Leadership is Initializing { Claim: var claim } && claim.Node == view.Self) && view.StateIsCurrent)
             return Decision.Do(NodeRule.InitClaimLost, "the claim to initialize was lost", new CancelAction());

@@ -55,7 +55,7 @@ public sealed record NodeView
     /// </summary>
     public required bool MayBeWritable { get; init; }
     /// <summary>The running long action, or null.</summary>
-    public ActionKind? Running { get; init; }
+    public ActionKind? RunningAction { get; init; }
     /// <summary>Whether the running stop or restart turns clients away already; until then PostgreSQL serves them as before.</summary>
     public bool Interrupts { get; init; }
     /// <summary>Whether the initialization under way has come to the first start of PostgreSQL, on a socket of its own.</summary>
@@ -67,7 +67,7 @@ public sealed record NodeView
     /// </summary>
     public bool IsOutdated { get; init; }
     /// <summary>Whether nothing may be begun by what <see cref="Server"/> and <see cref="Data"/> say.</summary>
-    public bool IsBusy => Running is not null || IsOutdated;
+    public bool IsBusy => RunningAction is not null || IsOutdated;
     /// <summary>How the last action ended, or null when none did since the agent started.</summary>
     public ActionResult? LastAction { get; init; }
     /// <summary>What was tried in vain, by kind; empty stands for what <see cref="LastAction"/> alone says.</summary>

@@ -68,7 +68,7 @@ public static class RoutineProposals
 
     /// <summary>The renewal of the claim to initialize that is due, or null.</summary>
     public static ClaimInitialization? Claim(NodeView view, RoutineMemory memory) =>
-        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.Running == ActionKind.Initialize ? NodeDecisions.KeepClaim(view) : null;
+        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.RunningAction == ActionKind.Initialize ? NodeDecisions.KeepClaim(view) : null;
 
     /// <summary>The report of what the guard did, or null. It is made again until the history has it.</summary>
     public static ReportFenced? Fenced(NodeView view) =>
@@ -100,6 +100,6 @@ public static class RoutineProposals
         WriteLsn = other.WriteLsn,
         ReceiveLsn = other.ReceiveLsn,
         ReplayLsn = other.ReplayLsn,
-        Progress = other.Progress,
+        ActionProgress = other.ActionProgress,
     };
 }

@@ -99,7 +99,7 @@ public static partial class CommandCodec
         ServerVersion = r.Int32(),
         TagsJson = r.Text(),
         PendingRestartJson = r.Text(),
-        Progress = r.Text(),
+        ActionProgress = r.Text(),
         Note = r.Text(),
         FeatureLevel = r.Int32(),
         Origin = r.Enum<DataOrigin>(),

@@ -193,7 +193,7 @@ public static partial class CommandCodec
         w.Int32(r.ServerVersion);
         w.Text(r.TagsJson);
         w.Text(r.PendingRestartJson);
-        w.Text(r.Progress);
+        w.Text(r.ActionProgress);
         w.Text(r.Note);
         w.Int32(r.FeatureLevel);
         w.Byte((byte)r.Origin);

@@ -66,7 +66,7 @@ internal static class NodeReport
 
     private static PostgresState StateOf(NodeView world, ServerView server, NodeState known)
     {
-        switch (world.Running)
+        switch (world.RunningAction)
         {
             case ActionKind.Initialize when world is { Traits.HasCustomBootstrap: true, StartsNewCluster: true }: return PostgresState.BootstrapStarting;
             case ActionKind.Initialize: return Initializing(world);

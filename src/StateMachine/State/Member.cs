@@ -105,7 +105,7 @@ public sealed record MemberReport
     /// </summary>
     public string PendingRestartJson { get; init; } = "";
     /// <summary>What long work on the data runs and how far it is, for example <c>cloning from node1: 45 %</c>; empty when none does.</summary>
-    public string Progress { get; init; } = "";
+    [JsonPropertyName("progress")] public string ActionProgress { get; init; } = "";
     /// <summary>What the node waits for or complains about, for operators; empty when all is well.</summary>
     public string Note { get; init; } = "";
     /// <summary>What is wrong with a disk of the node; empty when all is well. It takes no leadership meanwhile.</summary>

@@ -83,7 +83,7 @@ public static class SyncKeeper
     /// after a promotion, when commits wait for new names.
     /// </summary>
     private static bool IsHeldUp(NodeView view) =>
-        view.IsOutdated || (view.Running is { } action && !(action == ActionKind.Follow && view.Server is PrimaryServer));
+        view.IsOutdated || (view.RunningAction is { } action && !(action == ActionKind.Follow && view.Server is PrimaryServer));
 
     private static bool Leads(NodeView view) =>
         view.State.Leadership is Led { Lease: var lease } && lease.Holder == view.Self && view.RenewedEpoch == lease.Epoch

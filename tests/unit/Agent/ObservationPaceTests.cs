@@ -16,7 +16,7 @@ public sealed class ObservationPaceTests
         Assert.False(ObservationPace.IsSteady(waits, stopped, 1_000));
         Assert.True(ObservationPace.IsSteady(waits, stopped, 10_000));
         // What is done to it ends soon, and so does a start.
-        Assert.False(ObservationPace.IsSteady(waits, stopped with { Running = ActionKind.StartStandby }, 10_000));
+        Assert.False(ObservationPace.IsSteady(waits, stopped with { RunningAction = ActionKind.StartStandby }, 10_000));
         Assert.False(ObservationPace.IsSteady(waits, stopped with { Server = new ServerStarting(0) }, 10_000));
     }
 

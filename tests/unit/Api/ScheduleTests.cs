@@ -1,4 +1,4 @@
-using Patroni.Raft.Api.Failover;
+using Patroni.Raft.Api.Handover;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

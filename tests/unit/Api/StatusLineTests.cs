@@ -38,11 +38,11 @@ public sealed class StatusLineTests
     [Fact]
     public void A_server_that_does_not_run_says_what_it_does_instead()
     {
-        NodeSnapshot replica = Snapshot(2) with { Postgres = null, Progress = "cloning from node0: 45 %", Rule = NodeRule.All["action.running"] };
+        NodeSnapshot replica = Snapshot(2) with { Postgres = null, ActionProgress = "cloning from node0: 45 %", Rule = NodeRule.All["action.running"] };
         Assert.Equal("replica, creating replica: cloning from node0: 45 %",
             StatusLine.Of(replica with { Report = replica.Report with { State = PostgresState.CreatingReplica } }));
-        Assert.Equal("starting", StatusLine.Of(replica with { Progress = "", Rule = null }));
-        Assert.Equal("witness", StatusLine.Of(replica with { Progress = "", IsWitness = true, Rule = NodeRule.All["witness.steady"] }));
+        Assert.Equal("starting", StatusLine.Of(replica with { ActionProgress = "", Rule = null }));
+        Assert.Equal("witness", StatusLine.Of(replica with { ActionProgress = "", IsWitness = true, Rule = NodeRule.All["witness.steady"] }));
     }
 
     private static NodeSnapshot Snapshot(int node) => RecordedCluster.Snapshot(RecordedCluster.Create(), node);

@@ -36,7 +36,7 @@ public sealed class CallbackWatchTests
     private static Func<NodeView, NodeView> After(ActionKind kind, bool succeeded = true) =>
         view => view with { LastAction = new(kind, succeeded, "", NowMs, "") };
 
-    private static Func<NodeView, NodeView> Rewinding(long afterMs) => view => view with { Running = ActionKind.Rewind, NowMs = NowMs + afterMs };
+    private static Func<NodeView, NodeView> Rewinding(long afterMs) => view => view with { RunningAction = ActionKind.Rewind, NowMs = NowMs + afterMs };
 
     [Fact]
     public void A_switchover_tells_the_former_primary_of_its_stop_and_then_of_its_new_role()
@@ -77,8 +77,8 @@ public sealed class CallbackWatchTests
     public void What_the_guard_killed_while_no_agent_was_there_is_told_by_the_next_agent()
     {
         See(Stopped);
-        See(Stopped, leads: false, view => view with { Fenced = Fenced, Running = ActionKind.Rewind });
-        See(Stopped, leads: false, view => view with { Fenced = Fenced, Running = ActionKind.Rewind });
+        See(Stopped, leads: false, view => view with { Fenced = Fenced, RunningAction = ActionKind.Rewind });
+        See(Stopped, leads: false, view => view with { Fenced = Fenced, RunningAction = ActionKind.Rewind });
         See(Replica);
         Assert.Equal(["OnStop Primary", "OnRoleChange Replica"], calls);
     }

@@ -120,7 +120,7 @@ public sealed class DirectoryOwnershipTests
         Assert.Empty(NodeDecisions.Decide(view).Effects);
         view = view with { IsManaged = true };
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
-        Assert.Contains(NodeDecisions.Decide(view with { Running = ActionKind.Clone }).Effects, static effect => effect is CancelAction);
+        Assert.Contains(NodeDecisions.Decide(view with { RunningAction = ActionKind.Clone }).Effects, static effect => effect is CancelAction);
         Assert.DoesNotContain(NodeDecisions.Decide(view with { Server = new ServerStopped(), Data = new UnusableData("taken") }).Effects,
             static effect => effect is RunAction or Fence);
     }

@@ -56,7 +56,7 @@ public sealed class RepairDecisionTests
     public void A_copy_from_a_leader_ends_when_another_leads(ActionKind running)
     {
         NodeView view = View(TestCluster.Led("a", "b"), new UnfinishedData(UnfinishedWork.Clone), new ServerStopped()) with
-        { Running = running, CopiedLeader = A };
+        { RunningAction = running, CopiedLeader = A };
         Assert.Empty(NodeDecisions.Decide(view).Effects);
         Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(view with { CopiedLeader = new("former") }).Effects));
         // One that a replica gives goes on, whoever leads.

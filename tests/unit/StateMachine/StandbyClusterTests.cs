@@ -218,7 +218,7 @@ public sealed class StandbyClusterTests
         Assert.IsType<StopAction>(ActionOf(NodeDecisions.Decide(runs)));
         NodeView stopped = runs with { Server = new ServerStopped() };
         var rewind = Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(stopped)));
-        Assert.Equal("action.running", NodeDecisions.Decide(stopped with { Running = ActionKind.Rewind, CopiedLeader = rewind.CopiedLeader }).Rule);
+        Assert.Equal("action.running", NodeDecisions.Decide(stopped with { RunningAction = ActionKind.Rewind, CopiedLeader = rewind.CopiedLeader }).Rule);
         Assert.Equal("standby.start",
             NodeDecisions.Decide(stopped with { LastAction = new(ActionKind.Rewind, true, "", Now - 10, NodeDecisions.ContextOf(cluster.State)) }).Rule);
     }

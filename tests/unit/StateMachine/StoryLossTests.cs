@@ -1,4 +1,4 @@
-using Patroni.Raft.Api.Failover;
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.StateMachine;
 using Xunit;
 
@@ -56,7 +56,7 @@ public sealed class StoryLossTests
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Contains(Situations.Of(cluster.State, cluster.State.Events, [], cluster.NowMs).Reasons,
             static reason => reason.StartsWith("synchronous mode: only a, b, c can be elected, a standby when 1 of", StringComparison.Ordinal));
-        Assert.Contains("--accept-data-loss", new FailoverResult(1, null, new("b"), "failover").Unknown(20, null, cluster.State).Text);
+        Assert.Contains("--accept-data-loss", new HandoverResult(1, null, new("b"), "failover").Unknown(20, null, cluster.State).Text);
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null) { AcceptsDataLoss = true });
         Assert.Contains(LeadershipStories.Tell(cluster.State.Events)[0].Steps, static step => step.Sentence.Contains("accepting the loss"));
     }

@@ -127,7 +127,7 @@ public sealed class SyncPolicyTests
         PrimaryServer server = new(new(2), new(2000), new(1), new(900), []) { Standbys = [Row("c", 2000), Row("d", 1500)] };
         SyncDuty Next(SyncMemory memory, SyncNames names, ActionKind? running)
         {
-            NodeView view = TestCluster.Holding(cluster.View(B, server)) with { Names = new(names.ToString(), true), Sync = memory, Running = running };
+            NodeView view = TestCluster.Holding(cluster.View(B, server)) with { Names = new(names.ToString(), true), Sync = memory, RunningAction = running };
             return SyncKeeper.Next(view, view.NowMs - 1, new HashSet<Command>());
         }
         SyncNames wanted = new([C, new("d")], 1);

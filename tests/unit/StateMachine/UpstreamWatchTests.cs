@@ -17,7 +17,7 @@ public sealed class UpstreamWatchTests
         NodeView world = TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), A, isStreaming, [])));
         return core.Step(new Observed
         {
-            World = world with { NowMs = nowMs, Running = running }, Own = TestCluster.PeerOf("b"),
+            World = world with { NowMs = nowMs, RunningAction = running }, Own = TestCluster.PeerOf("b"),
             Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = nowMs, UnderWay = new HashSet<Command>(),
         }).TriesUpstream;
     }

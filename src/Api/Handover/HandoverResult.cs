@@ -1,6 +1,6 @@
 using Patroni.Raft.StateMachine;
 
-namespace Patroni.Raft.Api.Failover;
+namespace Patroni.Raft.Api.Handover;
 
 /// <summary>
 /// What became of an accepted request, read from the state alone: events may be skipped by a snapshot, and leadership may have moved
@@ -10,7 +10,7 @@ namespace Patroni.Raft.Api.Failover;
 /// <param name="Before">Leadership when it was made.</param>
 /// <param name="Candidate">Who was asked for.</param>
 /// <param name="Action">switchover or failover.</param>
-internal sealed record FailoverResult(long RequestIndex, LeaderLease? Before, NodeName? Candidate, string Action)
+internal sealed record HandoverResult(long RequestIndex, LeaderLease? Before, NodeName? Candidate, string Action)
 {
     /// <summary>The answer that this state decides, or null while it decides none.</summary>
     public (int Status, string Text)? Of(ClusterState state)

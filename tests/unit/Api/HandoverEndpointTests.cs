@@ -5,7 +5,7 @@ using Xunit;
 namespace Patroni.Raft.UnitTests.Api;
 
 /// <summary>Switchover and failover: every recorded refusal with its text and code, and the ways an accepted request can end.</summary>
-public sealed class FailoverEndpointTests
+public sealed class HandoverEndpointTests
 {
     private static readonly NodeName Node1 = new("node1"), Node2 = new("node2");
 

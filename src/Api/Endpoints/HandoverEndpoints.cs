@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
-using Patroni.Raft.Api.Failover;
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine;
@@ -8,9 +8,9 @@ using Patroni.Raft.StateMachine;
 namespace Patroni.Raft.Api.Endpoints;
 
 /// <summary>Switchover and failover. The answer comes with the log entry that says the new leader is promoted: nothing polls.</summary>
-internal static class FailoverEndpoints
+internal static class HandoverEndpoints
 {
-    public static void MapFailover(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
+    public static void MapHandover(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
     {
         routes.MapUnsafe(access, "POST", "/switchover", context => Move(context, api, isFailover: false));
         routes.MapUnsafe(access, "POST", "/failover", context => Move(context, api, isFailover: true));
@@ -21,8 +21,8 @@ internal static class FailoverEndpoints
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
         string? refusal = json.Refusal;
-        FailoverBody? body = null;
-        if (refusal is null) (body, refusal) = FailoverBody.Read(json.Root);
+        HandoverBody? body = null;
+        if (refusal is null) (body, refusal) = HandoverBody.Read(json.Root);
         if (body is null)
         {
             await Reply.Text(context, 400, refusal!);
@@ -30,22 +30,22 @@ internal static class FailoverEndpoints
         }
 
         ClusterState state = await api.ReadAsync(context.RequestAborted);
-        (int status, string text) = FailoverRules.Plan(state, body, isFailover, api.Options.Clock.GetUtcNow()) switch
+        (int status, string text) = HandoverPlanner.Plan(state, body, isFailover, api.Options.Clock.GetUtcNow()) switch
         {
-            FailoverPlan.Refused refused => (refused.Status, refused.Reason),
-            FailoverPlan.Accepted accepted => await Request(context, api, state, accepted),
+            HandoverPlan.Refused refused => (refused.Status, refused.Reason),
+            HandoverPlan.Accepted accepted => await Request(context, api, state, accepted),
             _ => throw new InvalidOperationException("A plan of an unknown kind."),
         };
         await Reply.Text(context, status, text);
     }
 
-    private static async Task<(int Status, string Text)> Request(HttpContext context, ApiContext api, ClusterState before, FailoverPlan.Accepted plan)
+    private static async Task<(int Status, string Text)> Request(HttpContext context, ApiContext api, ClusterState before, HandoverPlan.Accepted plan)
     {
         (Outcome outcome, ClusterState state) = await api.ProposeAsync(context, plan.Command);
         if (!outcome.IsAccepted) return Refusal(outcome, plan.Command, state);
         if (plan.Command.ScheduledAtUnixMs is not null) return (202, "Switchover scheduled");
 
-        var result = new FailoverResult(outcome.Index, before.Lease, plan.Command.Candidate, plan.Action);
+        var result = new HandoverResult(outcome.Index, before.Lease, plan.Command.Candidate, plan.Action);
         // Patroni polls twice max(10, loop_wait) times, once a second.
         int seconds = 2 * (int)Math.Max(10, state.Settings.LoopWaitMs / 1000);
         // A promise of failsafe mode, which nobody renews now, is waited for beyond that.

@@ -2,7 +2,7 @@ using System.Text.Json;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine;
 
-namespace Patroni.Raft.Api.Failover;
+namespace Patroni.Raft.Api.Handover;
 
 /// <summary>The fields of <c>POST /switchover</c> and <c>POST /failover</c>; empty texts and null count as absent, as in Patroni.</summary>
 /// <param name="Leader">From whom.</param>
@@ -11,13 +11,13 @@ namespace Patroni.Raft.Api.Failover;
 /// <param name="Unknown">The first field that nobody knows, or null. It is refused where Patroni would begin: a misspelt candidate would move leadership to
 /// somebody else.</param>
 /// <param name="Site">To which site, when no candidate is named (Patroni 4.2).</param>
-internal sealed record FailoverBody(NodeName? Leader, NodeName? Candidate, string? ScheduledAt, string? Unknown = null, string? Site = null)
+internal sealed record HandoverBody(NodeName? Leader, NodeName? Candidate, string? ScheduledAt, string? Unknown = null, string? Site = null)
 {
     /// <summary>Whether a failover may go to a node that misses acknowledged commits.</summary>
     public bool AcceptsDataLoss { get; init; }
 
     /// <summary>Reads the fields, or says which known one has the wrong type.</summary>
-    public static (FailoverBody? Body, string? Refusal) Read(JsonElement root)
+    public static (HandoverBody? Body, string? Refusal) Read(JsonElement root)
     {
         bool acceptsDataLoss = false;
         string? leader = null, primary = null, candidate = null, member = null, scheduledAt = null, site = null, unknown = null;

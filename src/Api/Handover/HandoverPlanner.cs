@@ -1,70 +1,70 @@
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.StateMachine;
 
-namespace Patroni.Raft.Api.Failover;
+namespace Patroni.Raft.Api.Handover;
 
 /// <summary>What a request comes to before anything is proposed.</summary>
-internal abstract record FailoverPlan
+internal abstract record HandoverPlan
 {
-    private FailoverPlan() { }
+    private HandoverPlan() { }
 
     /// <summary>Refused; nothing changed.</summary>
-    public sealed record Refused(int Status, string Reason) : FailoverPlan;
+    public sealed record Refused(int Status, string Reason) : HandoverPlan;
 
     /// <summary>To be proposed.</summary>
     /// <param name="Command">The request.</param>
     /// <param name="Action">switchover or failover, for the words of the answer.</param>
-    public sealed record Accepted(RequestHandover Command, string Action) : FailoverPlan;
+    public sealed record Accepted(RequestHandover Command, string Action) : HandoverPlan;
 }
 
 /// <summary>
 /// The checks of <c>POST /switchover</c> and <c>POST /failover</c> in Patroni's order and words (api.py, do_POST_failover and
 /// is_failover_possible). Patroni asks every candidate over HTTP; here their last reports are in the replicated state.
 /// </summary>
-internal static class FailoverRules
+internal static class HandoverPlanner
 {
-    public static FailoverPlan Plan(ClusterState state, FailoverBody body, bool isFailover, DateTimeOffset now)
+    public static HandoverPlan Plan(ClusterState state, HandoverBody body, bool isFailover, DateTimeOffset now)
     {
         bool paused = state.Settings.Pause;
-        if (isFailover && body.Candidate is null) return new FailoverPlan.Refused(400, "Failover could be performed only to a specific candidate");
-        if (!isFailover && body.Leader is null) return new FailoverPlan.Refused(400, "Switchover could be performed only from a specific leader");
+        if (isFailover && body.Candidate is null) return new HandoverPlan.Refused(400, "Failover could be performed only to a specific candidate");
+        if (!isFailover && body.Leader is null) return new HandoverPlan.Refused(400, "Switchover could be performed only from a specific leader");
 
         Schedule? schedule = null;
         if (body.ScheduledAt is { } text)
         {
-            if (isFailover) return new FailoverPlan.Refused(400, "Failover can't be scheduled");
-            if (paused) return new FailoverPlan.Refused(400, "Can't schedule switchover in the paused state");
+            if (isFailover) return new HandoverPlan.Refused(400, "Failover can't be scheduled");
+            if (paused) return new HandoverPlan.Refused(400, "Can't schedule switchover in the paused state");
             schedule = Schedule.Parse(text, "switchover", now);
-            if (schedule is { Status: not 0 } refused) return new FailoverPlan.Refused(refused.Status, refused.Refusal);
+            if (schedule is { Status: not 0 } refused) return new HandoverPlan.Refused(refused.Status, refused.Refusal);
         }
         if (paused && body.Candidate is null)
-            return new FailoverPlan.Refused(400, "Switchover is possible only to a specific candidate in a paused state");
-        if (body.Leader is not null && body.Leader == body.Candidate) return new FailoverPlan.Refused(400, "Switchover target and source are the same");
+            return new HandoverPlan.Refused(400, "Switchover is possible only to a specific candidate in a paused state");
+        if (body.Leader is not null && body.Leader == body.Candidate) return new HandoverPlan.Refused(400, "Switchover target and source are the same");
 
         if (body is { Site: { } site, Candidate: null, Leader: { } from })
         {
             if (!state.Members.Values.Any(member => MemberTags.Of(member.Report).Site == site))
-                return new FailoverPlan.Refused(412, $"switchover is not possible: can not find members in site {site}");
+                return new HandoverPlan.Refused(412, $"switchover is not possible: can not find members in site {site}");
             SwitchoverChoice choice = SwitchoverRules.Choose(state, from, null, (state.Leadership as Led)?.Promotion.Timeline ?? default, true, site);
-            if (choice.Candidate is null) return new FailoverPlan.Refused(412, $"switchover is not possible: {choice.Refusal}");
+            if (choice.Candidate is null) return new HandoverPlan.Refused(412, $"switchover is not possible: {choice.Refusal}");
             body = body with { Candidate = choice.Candidate };
         }
 
         // A failover that names the leader is a switchover, as in Patroni.
         bool switchover = !isFailover || body.Leader is not null;
-        if (schedule is null && WhyImpossible(state, body, switchover) is { } reason) return new FailoverPlan.Refused(412, reason);
+        if (schedule is null && WhyImpossible(state, body, switchover) is { } reason) return new HandoverPlan.Refused(412, reason);
         // Patroni ignores such a field, hence all that Patroni refuses comes first.
-        if (switchover && body.AcceptsDataLoss) return new FailoverPlan.Refused(400, "accept_data_loss is for a failover; a switchover loses nothing");
+        if (switchover && body.AcceptsDataLoss) return new HandoverPlan.Refused(400, "accept_data_loss is for a failover; a switchover loses nothing");
         if (body.Unknown is { } unknown)
-            return new FailoverPlan.Refused(400, $"Unknown field '{unknown}'; known are leader, candidate, site, scheduled_at and accept_data_loss.");
+            return new HandoverPlan.Refused(400, $"Unknown field '{unknown}'; known are leader, candidate, site, scheduled_at and accept_data_loss.");
         var command = new RequestHandover(
             switchover ? HandoverKind.Switchover : HandoverKind.Failover, body.Leader, body.Candidate,
             schedule?.At.ToUnixTimeMilliseconds(), schedule?.Text)
         { AcceptsDataLoss = body.AcceptsDataLoss };
-        return new FailoverPlan.Accepted(command, switchover ? "switchover" : "failover");
+        return new HandoverPlan.Accepted(command, switchover ? "switchover" : "failover");
     }
 
-    private static string? WhyImpossible(ClusterState state, FailoverBody body, bool switchover)
+    private static string? WhyImpossible(ClusterState state, HandoverBody body, bool switchover)
     {
         string action = switchover ? "switchover" : "failover";
         if (body.Leader is { } leader && state.Leader != leader) return "leader name does not match";

@@ -1,7 +1,7 @@
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Operations;
 
-namespace Patroni.Raft.Api.Failover;
+namespace Patroni.Raft.Api.Handover;
 
 /// <summary>A time at which something is to happen, or why the text is none.</summary>
 /// <param name="At">The time; meaningless when refused.</param>
