@@ -381,7 +381,7 @@ internal sealed class PgModel(World world, SimHost host)
             Processes.None => new ServerStopped(),
             Processes.Orphans => IsMissed ? new ServerStopped() : new ServerRemnants(OrphanCount),
             Processes.Primary =>
-                new PrimaryServer(Wal.Timeline, Wal.End, CheckpointTimeline, Wal.LsnOf(CheckpointAt), Wal.Branch.History)
+                new PrimaryServer(Wal.Timeline, Wal.End.As<WriteEnd>(), CheckpointTimeline, Wal.LsnOf(CheckpointAt).As<CheckpointStart>(), Wal.Branch.History)
                 { Standbys = world.Options.Synchronous ? ConnectedStandbys() : [] },
             Processes.Standby => Standby(EndIsKnown ? Wal : Wal.Of(Wal.Branch, Replayed)),
             _ => new ServerStarting(localSinceMs) { IsStopping = State == Processes.Stopping },
@@ -395,8 +395,9 @@ internal sealed class PgModel(World world, SimHost host)
     private System.Collections.Immutable.ImmutableArray<ConnectedStandby> ConnectedStandbys() =>
         [.. world.Nodes.Where(node => IsConnected(node) && (!node.Pg.IsHung || world.Options.Plot == Plot.Standbys))
             .Select(
-                node => new ConnectedStandby(node.Name.Value, true, node.Pg.Wal.End,
-                    world.Breaks(Mutation.SyncAddBeforeFlush) ? new(ulong.MaxValue) : node.Pg.Wal.End, node.Pg.Wal.End) { SentLsn = Wal.End })];
+                node => new ConnectedStandby(node.Name.Value, true, node.Pg.Wal.End.As<WriteEnd>(),
+                    (world.Breaks(Mutation.SyncAddBeforeFlush) ? new(ulong.MaxValue) : node.Pg.Wal.End).As<FlushEnd>(),
+                    node.Pg.Wal.End.As<ReplayEnd>()) { SentLsn = Wal.End })];
 
     /// <summary>Whether a standby confirms to this server what it has.</summary>
     public bool Serves(SimNode standby) => IsConnected(standby) && !standby.Pg.IsHung;
@@ -413,7 +414,8 @@ internal sealed class PgModel(World world, SimHost host)
         _ => false,
     };
 
-    private StandbyServer Standby(Wal seen) => new(seen.Timeline, KnownEnd(), Wal.LsnOf(Replayed), Upstream, IsStreaming, seen.Branch.History);
+    private StandbyServer Standby(Wal seen) =>
+        new(seen.Timeline, KnownEnd().As<ProvenEnd>(), Wal.LsnOf(Replayed).As<ReplayEnd>(), Upstream, IsStreaming, seen.Branch.History);
 
     private Lsn KnownEnd() =>
         EndIsKnown ? Wal.End : world.Breaks(Mutation.StandWithUnknownEnd) ? Wal.LsnOf(Replayed) : default;

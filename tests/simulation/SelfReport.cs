@@ -19,7 +19,7 @@ internal sealed class SelfReport(World world, SimNode node)
             WatchdogFailed = node.Watchdog.Problem is not null,
             Timeline = server switch { PrimaryServer p => p.Timeline, StandbyServer s => s.Timeline, _ => (pg.Data() as PresentData)?.Timeline ?? default },
             WriteLsn = server is PrimaryServer primary ? primary.WriteLsn : default,
-            ReceiveLsn = server is StandbyServer standby ? standby.EndOfWal : default,
+            ReceiveLsn = new((server is StandbyServer standby ? standby.EndOfWal : default).Value),
             ReplayLsn = server is StandbyServer replaying ? replaying.ReplayLsn : default,
         };
     }

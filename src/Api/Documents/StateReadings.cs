@@ -15,7 +15,7 @@ internal static class StateReadings
         Lsn reported = state.Members.TryGetValue(lease.Holder, out Member? leader) && leader.Report.Role == PostgresRole.Primary
             ? leader.Report.WriteLsn
             : Lsn.Zero;
-        return Lsn.Max(lease.WriteLsn, reported);
+        return Lsn.Max(lease.KnownLsn, reported);
     }
 
     /// <summary>

@@ -43,8 +43,8 @@ internal static class FailsafeEndpoints
             await Reply.Text(context, 502, Disabled);
             return;
         }
-        StatusView view = api.View;
-        Lsn reached = Lsn.Max(view.Received, view.Replayed);
+        var postgres = api.View.Snapshot.Postgres;
+        Lsn reached = Lsn.Reached(postgres?.ReceiveLsn, postgres?.ReplayLsn);
         if (answer.Promise is not null && reached.IsValid) context.Response.Headers["lsn"] = reached.Value.ToString(CultureInfo.InvariantCulture);
         await Reply.Text(context, answer.Promise is null ? 500 : 200, answer.Text);
     }

@@ -32,7 +32,7 @@ public sealed record ControlData
     /// <summary>Database cluster state.</summary>
     public required ClusterRunState State { get; init; }
     /// <summary>Latest checkpoint location: the start of that record.</summary>
-    public required Lsn CheckpointLocation { get; init; }
+    public required Lsn<CheckpointStart> CheckpointLocation { get; init; }
     /// <summary>Latest checkpoint's REDO location.</summary>
     public required Lsn CheckpointRedo { get; init; }
     /// <summary>Latest checkpoint's TimeLineID.</summary>
@@ -76,7 +76,7 @@ public sealed record ControlData
         {
             SystemIdentifier = fields.Number("Database system identifier"),
             State = fields.State("Database cluster state"),
-            CheckpointLocation = fields.Position("Latest checkpoint location"),
+            CheckpointLocation = fields.Position("Latest checkpoint location").As<CheckpointStart>(),
             CheckpointRedo = fields.Position("Latest checkpoint's REDO location"),
             CheckpointTimeline = new((uint)fields.Number("Latest checkpoint's TimeLineID")),
             PreviousTimeline = new((uint)fields.Number("Latest checkpoint's PrevTimeLineID")),

@@ -24,15 +24,15 @@ public sealed record InstanceStatus
     /// <summary>Timeline of the latest checkpoint or restart point in the control file.</summary>
     public required TimelineId CheckpointTimeline { get; init; }
     /// <summary>Location of that checkpoint.</summary>
-    public Lsn CheckpointLsn { get; init; }
+    public Lsn<CheckpointStart> CheckpointLsn { get; init; }
     /// <summary>Primary: pg_current_wal_lsn(); else zero.</summary>
-    public required Lsn WriteLsn { get; init; }
+    public required Lsn<WriteEnd> WriteLsn { get; init; }
     /// <summary>Primary: pg_current_wal_flush_lsn(); else zero.</summary>
-    public required Lsn FlushLsn { get; init; }
+    public required Lsn<FlushEnd> FlushLsn { get; init; }
     /// <summary>Standby: pg_last_wal_receive_lsn(); null when nothing was streamed since the start.</summary>
-    public required Lsn? ReceiveLsn { get; init; }
+    public required Lsn<FlushEnd>? ReceiveLsn { get; init; }
     /// <summary>Standby: pg_last_wal_replay_lsn().</summary>
-    public required Lsn? ReplayLsn { get; init; }
+    public required Lsn<ReplayEnd>? ReplayLsn { get; init; }
     /// <summary>pg_last_xact_replay_timestamp().</summary>
     public required DateTimeOffset? ReplayTimestamp { get; init; }
     /// <summary>pg_is_wal_replay_paused().</summary>
@@ -91,7 +91,7 @@ public sealed record InstanceStatus
     public int MajorVersion => ServerVersion / 10000;
 
     /// <summary>Primary: flush position; standby: the highest position received or replayed.</summary>
-    public Lsn ReachedLsn => InRecovery ? Lsn.Max(ReceiveLsn ?? Lsn.Zero, ReplayLsn ?? Lsn.Zero) : FlushLsn;
+    public Lsn ReachedLsn => InRecovery ? Lsn.Reached(ReceiveLsn, ReplayLsn) : FlushLsn;
 }
 
 /// <summary>pg_stat_wal_receiver.</summary>
@@ -101,7 +101,7 @@ public sealed record InstanceStatus
 /// <param name="SenderPort">Port of it.</param>
 /// <param name="Timeline">received_tli.</param>
 /// <param name="FlushedLsn">flushed_lsn.</param>
-public sealed record WalReceiver(string State, string? Slot, string? SenderHost, int? SenderPort, TimelineId Timeline, Lsn? FlushedLsn)
+public sealed record WalReceiver(string State, string? Slot, string? SenderHost, int? SenderPort, TimelineId Timeline, Lsn<FlushEnd>? FlushedLsn)
 {
     /// <summary>
     /// latest_end_lsn: how far the sender's WAL went when it sent last, which is more than what has arrived while the line is slow. Null before it said so.
@@ -115,10 +115,10 @@ public sealed record WalReceiver(string State, string? Slot, string? SenderHost,
 /// <summary>One row of pg_stat_replication.</summary>
 public sealed record ReplicationClient(
     string? User, string ApplicationName, string? ClientAddress, string State, string SyncState, int SyncPriority,
-    Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn)
+    Lsn? SentLsn, Lsn<FlushEnd>? FlushLsn, Lsn<ReplayEnd>? ReplayLsn)
 {
     /// <summary>write_lsn.</summary>
-    public Lsn? WriteLsn { get; init; }
+    public Lsn<WriteEnd>? WriteLsn { get; init; }
 }
 
 /// <summary>A setting whose new value needs a restart.</summary>

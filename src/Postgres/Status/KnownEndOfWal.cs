@@ -24,7 +24,7 @@ public enum EndOfWalBasis
 /// The position; zero when unknown. Every acknowledged commit that was received lies before it. While it is a received position it may end
 /// inside of a record that never came whole (measured: primaries flush at page boundaries), so a promotion may fork less than a record before it.
 /// </param>
-public readonly record struct KnownEndOfWal(EndOfWalBasis Basis, Lsn Lsn)
+public readonly record struct KnownEndOfWal(EndOfWalBasis Basis, Lsn<ProvenEnd> Lsn)
 {
     /// <summary>Whether the node may stand for election with it.</summary>
     public bool IsKnown => Basis != EndOfWalBasis.Unknown;
@@ -39,13 +39,13 @@ public readonly record struct KnownEndOfWal(EndOfWalBasis Basis, Lsn Lsn)
     /// <param name="receive">pg_last_wal_receive_lsn().</param>
     /// <param name="replay">pg_last_wal_replay_lsn(), read after the wait event.</param>
     /// <param name="startupWaitEvent">wait_event of the startup process.</param>
-    public static KnownEndOfWal OfStandby(Lsn? receive, Lsn? replay, string? startupWaitEvent)
+    public static KnownEndOfWal OfStandby(Lsn<FlushEnd>? receive, Lsn<ReplayEnd>? replay, string? startupWaitEvent)
     {
-        Lsn replayed = replay ?? Lsn.Zero;
-        if (receive is { IsValid: true } received) return new(EndOfWalBasis.Streamed, Lsn.Max(received, replayed));
+        Lsn<ProvenEnd> end = StateMachine.Lsn.Reached(receive, replay).As<ProvenEnd>();
+        if (receive is { IsValid: true }) return new(EndOfWalBasis.Streamed, end);
         // RecoveryWalAll is version 12's name for the wait in which all sources are exhausted.
-        return replayed.IsValid && startupWaitEvent is "RecoveryRetrieveRetryInterval" or "RecoveryWalStream" or "RecoveryWalAll"
-            ? new(EndOfWalBasis.RecoveryWaits, replayed)
+        return end.IsValid && startupWaitEvent is "RecoveryRetrieveRetryInterval" or "RecoveryWalStream" or "RecoveryWalAll"
+            ? new(EndOfWalBasis.RecoveryWaits, end)
             : default;
     }
 }

@@ -63,8 +63,9 @@ internal sealed class StatusSession : IAsyncDisposable
         var replication = ImmutableArray.CreateBuilder<ReplicationClient>();
         while (await reader.ReadAsync(cancellation))
             replication.Add(new(CatalogNames.Read(reader, 0), Text(reader, 1) ?? "", Text(reader, 2), Text(reader, 3) ?? "", Text(reader, 4) ?? "",
-                reader.IsDBNull(5) ? 0 : reader.GetInt32(5), Position(reader, 6), Position(reader, 7), Position(reader, 8))
-            { WriteLsn = Position(reader, 9) });
+                reader.IsDBNull(5) ? 0 : reader.GetInt32(5), Position(reader, 6), Position(reader, 7)?.As<FlushEnd>(),
+                Position(reader, 8)?.As<ReplayEnd>())
+            { WriteLsn = Position(reader, 9)?.As<WriteEnd>() });
         await reader.NextResultAsync(cancellation);
         var slots = ImmutableArray.CreateBuilder<ReplicationSlot>();
         while (await reader.ReadAsync(cancellation)) slots.Add(ReadSlot(reader));
@@ -234,9 +235,12 @@ internal sealed class StatusSession : IAsyncDisposable
     {
         bool recovery = reader.GetBoolean(1);
         TimelineId checkpoint = new((uint)reader.GetInt32(3));
-        Lsn? receive = Position(reader, 9), replay = Position(reader, 10), flush = Position(reader, 7);
+        Lsn<FlushEnd>? receive = Position(reader, 9)?.As<FlushEnd>();
+        Lsn<ReplayEnd>? replay = Position(reader, 10)?.As<ReplayEnd>();
+        Lsn flush = Position(reader, 7) ?? Lsn.Zero;
         WalReceiver? receiver = reader.IsDBNull(13) ? null : new(reader.GetString(13), Text(reader, 14), Text(reader, 15),
-            reader.IsDBNull(16) ? null : reader.GetInt32(16), reader.IsDBNull(17) ? TimelineId.Unknown : new((uint)reader.GetInt32(17)), Position(reader, 18))
+            reader.IsDBNull(16) ? null : reader.GetInt32(16), reader.IsDBNull(17) ? TimelineId.Unknown : new((uint)reader.GetInt32(17)),
+            Position(reader, 18)?.As<FlushEnd>())
         { LatestEndLsn = Position(reader, 31) };
         return new()
         {
@@ -245,18 +249,18 @@ internal sealed class StatusSession : IAsyncDisposable
             ServerVersion = int.Parse(reader.GetString(20), CultureInfo.InvariantCulture),
             SystemIdentifier = SystemIdentifier(reader.GetString(2)),
             CheckpointTimeline = checkpoint,
-            CheckpointLsn = Position(reader, 27) ?? Lsn.Zero,
+            CheckpointLsn = Position(reader, 27)?.As<CheckpointStart>() ?? default,
             Timeline = recovery
                 ? Highest(receiver is { FlushedLsn.IsValid: true } ? receiver.Timeline : TimelineId.Unknown, checkpoint,
                     reader.IsDBNull(4) ? TimelineId.Unknown : new((uint)reader.GetInt32(4)))
                 : new(uint.Parse(reader.GetString(5), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)),
-            WriteLsn = Position(reader, 6) ?? Lsn.Zero,
-            FlushLsn = flush ?? Lsn.Zero,
+            WriteLsn = Position(reader, 6)?.As<WriteEnd>() ?? default,
+            FlushLsn = flush.As<FlushEnd>(),
             ReceiveLsn = receive,
             ReplayLsn = replay,
             ReplayTimestamp = reader.IsDBNull(11) ? null : new DateTimeOffset(reader.GetDateTime(11)),
             ReplayPaused = reader.GetBoolean(12),
-            EndOfWal = recovery ? KnownEndOfWal.OfStandby(receive, replay, Text(reader, 8)) : new(EndOfWalBasis.Primary, flush ?? Lsn.Zero),
+            EndOfWal = recovery ? KnownEndOfWal.OfStandby(receive, replay, Text(reader, 8)) : new(EndOfWalBasis.Primary, flush.As<ProvenEnd>()),
             Receiver = receiver,
             Replication = [],
             Slots = [],

@@ -5,7 +5,7 @@ namespace Patroni.Raft.StateMachine;
 public static partial class ClusterStateMachine
 {
     private static Vacancy NewVacancy(
-        ApplyContext context, VacancyReason reason, Grounds why, LeaderLease? former, Lsn shutdownLsn, NodeName? candidate, Lsn lastLsn) =>
+        ApplyContext context, VacancyReason reason, Grounds why, LeaderLease? former, Lsn<CheckpointStart> shutdownLsn, NodeName? candidate, Lsn lastLsn) =>
         new(new(context.State.Generation, context.Index), reason, context.Keep(why), former?.Holder, candidate, shutdownLsn, lastLsn,
             ImmutableSortedDictionary<NodeName, Stand>.Empty, ImmutableSortedDictionary<NodeName, Decline>.Empty,
             BarredAfter(reason, former), 0, 0)

@@ -23,7 +23,7 @@ public static partial class ClusterStateMachine
             RenewedBy = context.Id,
             OwnRenewal = true,
             Unbounded = c.Unbounded,
-            WriteLsn = Lsn.Max(lease.WriteLsn, c.WriteLsn),
+            KnownLsn = Lsn.Max(lease.KnownLsn, c.KnownLsn),
             Slots = c.Slots,
             Pledges = null,
         };
@@ -58,10 +58,10 @@ public static partial class ClusterStateMachine
         context.State.Handover is { Kind: HandoverKind.Failover, ScheduledAtUnixMs: null } request ? request.Candidate : null;
 
     private static void OpenVacancy(
-        ApplyContext context, ClusterTrigger trigger, LeaderLease lease, VacancyReason reason, Grounds why, Lsn shutdownLsn, NodeName? candidate,
-        NodeName? noticedBy)
+        ApplyContext context, ClusterTrigger trigger, LeaderLease lease, VacancyReason reason, Grounds why, Lsn<CheckpointStart> shutdownLsn,
+        NodeName? candidate, NodeName? noticedBy)
     {
-        Lsn last = Lsn.Max(lease.WriteLsn, shutdownLsn);
+        Lsn last = Lsn.Max(lease.KnownLsn, shutdownLsn);
         Vacancy vacancy = NewVacancy(context, reason, why, lease, shutdownLsn, candidate, last);
         string rule = context.Move(trigger, new Vacant(vacancy));
         context.Record(rule, new VacancyOpened(vacancy.Id, reason, why, lease.Holder, lease.Epoch, last, shutdownLsn, candidate)
@@ -84,8 +84,8 @@ public static partial class ClusterStateMachine
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
-        Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.WriteLsn;
-        string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), WriteLsn = last }, promotion, false));
+        Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
+        string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
         context.State = context.State with { Lineage = Bounded(context.State.Lineage.Add(promotion), LineageCapacity) };
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);

@@ -34,7 +34,7 @@ public static partial class ClusterStateMachine
     private static Epoch BeginTerm(ApplyContext context, ClusterTrigger trigger)
     {
         LeaderLease former = context.State.Lease!;
-        LeaderLease lease = NewLease(context, former.Holder, context.Id, former.WriteLsn) with { Barred = former.Barred, Former = former.Former };
+        LeaderLease lease = NewLease(context, former.Holder, context.Id, former.KnownLsn) with { Barred = former.Barred, Former = former.Former };
         context.Move(trigger, new Elected(lease));
         return lease.Epoch;
     }

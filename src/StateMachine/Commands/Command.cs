@@ -56,7 +56,7 @@ public sealed record CompleteInitialization(long ClaimIndex, NodeName Node, ulon
 /// <param name="FailoverPriority">Its failover priority.</param>
 /// <param name="History">Its timeline history, oldest first.</param>
 public sealed record StandForElection(
-    VacancyId Vacancy, NodeName Node, Incarnation Incarnation, TimelineId Timeline, Lsn EndOfWal, Lsn ReplayLsn,
+    VacancyId Vacancy, NodeName Node, Incarnation Incarnation, TimelineId Timeline, Lsn<ProvenEnd> EndOfWal, Lsn<ReplayEnd> ReplayLsn,
     int FailoverPriority, ImmutableArray<TimelineFork> History) : Command;
 
 /// <summary>Decline to stand.</summary>
@@ -81,14 +81,14 @@ public sealed record CloseElection(VacancyId Vacancy) : Command;
 /// <param name="Node">The holder.</param>
 /// <param name="TtlMs">The ttl to be in force from now on, in milliseconds.</param>
 /// <param name="Unbounded">Whether the lease needs no renewals from now on (pause).</param>
-/// <param name="WriteLsn">The primary's write position.</param>
+/// <param name="KnownLsn">The primary's write position; of a holder that writes nothing, how far the cluster's WAL is known to go.</param>
 /// <param name="Slots">Positions of replication slots, sorted by name.</param>
 public sealed record RenewLeader(
-    Epoch Epoch, NodeName Node, long TtlMs, bool Unbounded, Lsn WriteLsn, ImmutableArray<SlotPosition> Slots) : Command
+    Epoch Epoch, NodeName Node, long TtlMs, bool Unbounded, Lsn KnownLsn, ImmutableArray<SlotPosition> Slots) : Command
 {
     /// <summary>Equal when the positions are: an equal proposal that is under way is not made twice.</summary>
     public bool Equals(RenewLeader? other) =>
-        other is not null && Epoch == other.Epoch && Node == other.Node && TtlMs == other.TtlMs && Unbounded == other.Unbounded && WriteLsn == other.WriteLsn
+        other is not null && Epoch == other.Epoch && Node == other.Node && TtlMs == other.TtlMs && Unbounded == other.Unbounded && KnownLsn == other.KnownLsn
         && LastRenewalIndex == other.LastRenewalIndex && Slots.AsSpan().SequenceEqual(other.Slots.AsSpan());
 
     /// <inheritdoc/>
@@ -108,7 +108,8 @@ public sealed record RenewLeader(
 /// <param name="Detail">The reason in words.</param>
 /// <param name="ShutdownLsn">Location of the shutdown checkpoint; 0/0 when there was none.</param>
 /// <param name="Candidate">Who may take over first, or null.</param>
-public sealed record ReleaseLeader(Epoch Epoch, NodeName Node, VacancyReason Reason, string Detail, Lsn ShutdownLsn, NodeName? Candidate) : Command;
+public sealed record ReleaseLeader(
+    Epoch Epoch, NodeName Node, VacancyReason Reason, string Detail, Lsn<CheckpointStart> ShutdownLsn, NodeName? Candidate) : Command;
 
 /// <summary>Expire a lease that was not renewed for its ttl on the Raft leader's clock.</summary>
 /// <param name="Epoch">The leadership.</param>
@@ -131,7 +132,7 @@ public sealed record ReportPromoted(Epoch Epoch, NodeName Node, TimelineId Timel
 /// <param name="RequestIndex">The wish that it fulfils, <see cref="Following.RequestIndex"/>.</param>
 /// <param name="Timeline">The timeline that it wrote.</param>
 /// <param name="ShutdownLsn">Where its shutdown checkpoint begins.</param>
-public sealed record FollowRemote(Epoch Epoch, NodeName Node, long RequestIndex, TimelineId Timeline, Lsn ShutdownLsn) : Command;
+public sealed record FollowRemote(Epoch Epoch, NodeName Node, long RequestIndex, TimelineId Timeline, Lsn<CheckpointStart> ShutdownLsn) : Command;
 
 /// <summary>The holder's PostgreSQL leads the standby cluster: it is a standby, and the others follow it.</summary>
 /// <param name="Epoch">The leadership.</param>
@@ -144,7 +145,7 @@ public sealed record ReportStandbyLeader(Epoch Epoch, NodeName Node, TimelineId 
 /// <param name="Epoch">The leadership.</param>
 /// <param name="Node">The holder.</param>
 /// <param name="CheckpointLsn">Its location.</param>
-public sealed record ReportCheckpointed(Epoch Epoch, NodeName Node, Lsn CheckpointLsn) : Command;
+public sealed record ReportCheckpointed(Epoch Epoch, NodeName Node, Lsn<CheckpointStart> CheckpointLsn) : Command;
 
 /// <summary>Report a node's status.</summary>
 /// <param name="Node">Who reports.</param>

@@ -10,7 +10,7 @@ public static class HandoverRules
     /// <param name="state">The applied state, as it is now.</param>
     /// <param name="leader">The primary that stops.</param>
     /// <param name="shutdownCheckpoint">Where its shutdown checkpoint begins.</param>
-    public static NodeName? WhoHasAll(ClusterState state, NodeName leader, Lsn shutdownCheckpoint)
+    public static NodeName? WhoHasAll(ClusterState state, NodeName leader, Lsn<CheckpointStart> shutdownCheckpoint)
     {
         if (!shutdownCheckpoint.IsValid || state.Leadership is not Led led || led.Lease.Holder != leader) return null;
         NodeName? only = state.Handover?.Candidate;

@@ -72,8 +72,8 @@ public static partial class NodeDecisions
     /// <summary>
     /// The end of a standby's WAL. One that applies late would have to apply everything to know it, and where it is the only member it competes with nobody.
     /// </summary>
-    private static Lsn EndToStandWith(ClusterState state, StandbyServer server) =>
-        server.EndOfWal.IsValid || !AppliesLate(state) ? server.EndOfWal : server.ReplayLsn;
+    private static Lsn<ProvenEnd> EndToStandWith(ClusterState state, StandbyServer server) =>
+        server.EndOfWal.IsValid || !AppliesLate(state) ? server.EndOfWal : new(server.ReplayLsn.Value);
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>

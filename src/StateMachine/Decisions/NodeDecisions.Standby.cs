@@ -300,7 +300,7 @@ public static partial class NodeDecisions
             {
                 return Decision.Do(NodeRule.DemotionRecord,
                     $"PostgreSQL has stopped with its shutdown checkpoint at {data.ControlLsn}; the cluster follows the remote primary from now on",
-                    new Propose(new FollowRemote(led.Lease.Epoch, view.Self, wanted.RequestIndex, data.Timeline, data.ControlLsn)));
+                    new Propose(new FollowRemote(led.Lease.Epoch, view.Self, wanted.RequestIndex, data.Timeline, ShutdownLsn(view))));
             }
             string why = FailedHere(view, ActionKind.Stop) ? view.LastAction!.Reason : "the primary did not stop cleanly";
             return data.IsStandby || FailedHere(view, ActionKind.StartPrimary) ? null

@@ -244,7 +244,8 @@ public static partial class NodeDecisions
     /// Location of the shutdown checkpoint, when there is a clean one: whoever has it has everything. A standby writes none, and what its files tell may be
     /// older than what it has.
     /// </summary>
-    private static Lsn ShutdownLsn(NodeView view) => view.Data is PresentData { ShutDownCleanly: true, IsStandby: false } data ? data.ControlLsn : default;
+    private static Lsn<CheckpointStart> ShutdownLsn(NodeView view) =>
+        view.Data is PresentData { ShutDownCleanly: true, IsStandby: false } data ? data.ControlLsn.As<CheckpointStart>() : default;
 
     private static bool FailedHere(NodeView view, ActionKind kind) =>
         view.LastAction is { Succeeded: false } last && last.Kind == kind && last.Context == ContextOf(view.State);

@@ -354,7 +354,8 @@ public sealed record ServerRefusing(PostgresRole Role, string SqlState, string P
 /// <param name="CheckpointLsn">Location of its last checkpoint.</param>
 /// <param name="History">Its timeline history, oldest first.</param>
 public sealed record PrimaryServer(
-    TimelineId Timeline, Lsn WriteLsn, TimelineId CheckpointTimeline, Lsn CheckpointLsn, ImmutableArray<TimelineFork> History) : ServerView
+    TimelineId Timeline, Lsn<WriteEnd> WriteLsn, TimelineId CheckpointTimeline, Lsn<CheckpointStart> CheckpointLsn,
+    ImmutableArray<TimelineFork> History) : ServerView
 {
     /// <summary>The standbys that are connected to it.</summary>
     public ImmutableArray<ConnectedStandby> Standbys { get; init; } = [];
@@ -376,7 +377,8 @@ public sealed record SwitchNote(TimelineId Timeline, string Reason, long UnixMs)
 /// <param name="IsStreaming">Whether the WAL receiver streams.</param>
 /// <param name="History">Its timeline history, oldest first.</param>
 public sealed record StandbyServer(
-    TimelineId Timeline, Lsn EndOfWal, Lsn ReplayLsn, NodeName? Upstream, bool IsStreaming, ImmutableArray<TimelineFork> History) : ServerView
+    TimelineId Timeline, Lsn<ProvenEnd> EndOfWal, Lsn<ReplayEnd> ReplayLsn, NodeName? Upstream, bool IsStreaming,
+    ImmutableArray<TimelineFork> History) : ServerView
 {
     /// <summary>
     /// Which of its settings are lower than its primary's, so that its replay waits for a restart and a promotion would end it; empty when none is.

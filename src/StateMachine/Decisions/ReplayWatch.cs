@@ -14,7 +14,7 @@ namespace Patroni.Raft.StateMachine;
 /// <param name="RefusedMs">When it was last seen to refuse what it has.</param>
 /// <param name="Refusals">How often it was seen so, with enough time between to have tried again.</param>
 /// <param name="Reason">The verdict; null as long as there is none.</param>
-public sealed record ReplayWatch(Incarnation Incarnation, Lsn ReplayLsn, long SinceMs, long RefusedMs, int Refusals, string? Reason)
+public sealed record ReplayWatch(Incarnation Incarnation, Lsn<ReplayEnd> ReplayLsn, long SinceMs, long RefusedMs, int Refusals, string? Reason)
 {
     /// <summary>Looks at a refusal that are nearer than this count once: <c>wal_retrieve_retry_interval</c>.</summary>
     public const long ApartMs = 5_000;
@@ -48,7 +48,7 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn ReplayLsn, long Si
             return new(present.Incarnation, standby.ReplayLsn, nowMs, 0, 0, null);
         if (Reason is not null || standby.Refused is not { } refused) return this;
         // What a standby leader has may itself end within a record: the line to the other site breaks anywhere.
-        bool isAll = !state.IsStandbyCluster && refused >= state.Lease!.WriteLsn;
+        bool isAll = !state.IsStandbyCluster && refused >= state.Lease!.KnownLsn;
         bool enough = isAll || refused.Value - ReplayLsn.Value >= MoreThanARecord;
         if (!enough || (Refusals > 0 && nowMs - RefusedMs < ApartMs)) return this;
         ReplayWatch next = this with { RefusedMs = nowMs, Refusals = Refusals + 1 };
@@ -72,6 +72,6 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn ReplayLsn, long Si
             || (remote?.IsCurrent(state, nowMs) == true && remote.Timeline == standby.Timeline && remote.Position > standby.ReplayLsn));
 
     private static bool IsHealthy(ClusterState state, LeaderLease lease, StandbyServer standby) =>
-        lease.WriteLsn > standby.ReplayLsn && state.Members.TryGetValue(lease.Holder, out Member? leader) && leader.Presence == MemberPresence.Alive
+        lease.KnownLsn > standby.ReplayLsn && state.Members.TryGetValue(lease.Holder, out Member? leader) && leader.Presence == MemberPresence.Alive
         && leader.Report is { State: PostgresState.Running, Role: PostgresRole.Primary or PostgresRole.StandbyLeader };
 }

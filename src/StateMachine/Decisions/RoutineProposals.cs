@@ -45,7 +45,7 @@ public static class RoutineProposals
         {
             PrimaryServer primary => primary.WriteLsn,
             StandbyServer standby when view.State.IsStandbyCluster => standby.ReachedLsn,
-            _ => lease.WriteLsn,
+            _ => lease.KnownLsn,
         };
         return new(lease.Epoch, view.Self, settings.TtlMs, unbounded, last, SlotPositions.Of(view, lease)) { LastRenewalIndex = lease.LastRenewalIndex };
     }

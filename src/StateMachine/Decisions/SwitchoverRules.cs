@@ -84,7 +84,7 @@ public static class SwitchoverRules
         if (timeline.IsKnown && report.Timeline > timeline) return $"it is on timeline {report.Timeline}, above the leader's {timeline}";
         if ((Fitness.Refusal(state, member.Name, report.Incarnation) ?? Fitness.OffLineage(state, report.Timeline, null)) is { } barred)
             return barred.Why.Sentence;
-        long lag = Lsn.Lag(report.ReachedLsn, state.Lease?.WriteLsn ?? default);
+        long lag = Lsn.Lag(report.ReachedLsn, state.Lease?.KnownLsn ?? default);
         long limit = state.Settings.MaximumLagOnFailover;
         return lag > limit ? $"it is {lag} bytes behind; maximum_lag_on_failover is {limit}" : null;
     }

@@ -68,8 +68,8 @@ public static partial class CommandCodec
         NodeName node = r.Node();
         Incarnation incarnation = new(r.UInt64());
         TimelineId timeline = new(r.UInt32());
-        Lsn end = new(r.UInt64());
-        Lsn replay = new(r.UInt64());
+        Lsn<ProvenEnd> end = new(r.UInt64());
+        Lsn<ReplayEnd> replay = new(r.UInt64());
         int priority = r.Int32();
         return new(vacancy, node, incarnation, timeline, end, replay, priority, ReadForks(ref r));
     }

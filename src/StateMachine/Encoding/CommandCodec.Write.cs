@@ -88,7 +88,7 @@ public static partial class CommandCodec
             case WithdrawFromElection c: w.Vacancy(c.Vacancy); w.Node(c.Node); w.Text(c.Reason); break;
             case CloseElection c: w.Vacancy(c.Vacancy); break;
             case RenewLeader c:
-                w.Epoch(c.Epoch); w.Node(c.Node); w.Int64(c.TtlMs); w.Bool(c.Unbounded); w.UInt64(c.WriteLsn.Value); WriteSlots(w, c.Slots);
+                w.Epoch(c.Epoch); w.Node(c.Node); w.Int64(c.TtlMs); w.Bool(c.Unbounded); w.UInt64(c.KnownLsn.Value); WriteSlots(w, c.Slots);
                 w.Int64(c.LastRenewalIndex); break;
             case ReleaseLeader c:
                 w.Epoch(c.Epoch); w.Node(c.Node); w.Byte((byte)c.Reason); w.Text(c.Detail); w.UInt64(c.ShutdownLsn.Value); w.OptionalNode(c.Candidate); break;

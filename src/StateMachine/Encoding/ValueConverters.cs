@@ -76,6 +76,26 @@ public sealed class LsnConverter : TextValueConverter<Lsn>
     protected override Lsn Parse(string text) => Lsn.Parse(text);
 }
 
+/// <summary>JSON form of <see cref="Lsn{TMeaning}"/>: that of <see cref="Lsn"/>. Each meaning is named, since native code makes no types at run time.</summary>
+public sealed class MeantLsnConverters : JsonConverterFactory
+{
+    private static readonly JsonConverter[] All = [new Of<CheckpointStart>(), new Of<WriteEnd>(), new Of<FlushEnd>(), new Of<ReplayEnd>(), new Of<ProvenEnd>()];
+
+    /// <inheritdoc/>
+    public override bool CanConvert(Type typeToConvert) => All.Any(converter => converter.Type == typeToConvert);
+
+    /// <inheritdoc/>
+    public override JsonConverter CreateConverter(Type typeToConvert, JsonSerializerOptions options) =>
+        All.Single(converter => converter.Type == typeToConvert);
+
+    private sealed class Of<TMeaning> : TextValueConverter<Lsn<TMeaning>>
+        where TMeaning : ILsnMeaning
+    {
+        protected override string Format(Lsn<TMeaning> value) => value.ToString();
+        protected override Lsn<TMeaning> Parse(string text) => Lsn.Parse(text).As<TMeaning>();
+    }
+}
+
 /// <summary>JSON form of <see cref="Epoch"/>.</summary>
 public sealed class EpochConverter : TextValueConverter<Epoch>
 {

@@ -90,7 +90,7 @@ public sealed record InitializationCompleted(NodeName Node, ulong SystemIdentifi
 /// <param name="Candidate">Who may take over first.</param>
 public sealed record VacancyOpened(
     VacancyId Vacancy, VacancyReason Reason, [property: JsonPropertyName("detail")] Grounds Why, NodeName? FormerHolder, Epoch FormerEpoch, Lsn LastLeaderLsn,
-    Lsn ShutdownLsn,
+    Lsn<CheckpointStart> ShutdownLsn,
     NodeName? Candidate) : ClusterEvent
 {
     /// <summary>Why, in words.</summary>
@@ -112,7 +112,7 @@ public sealed record VacancyOpened(
 /// <param name="Timeline">Its timeline.</param>
 /// <param name="EndOfWal">Its end of WAL.</param>
 /// <param name="FailoverPriority">Its priority.</param>
-public sealed record NodeStood(VacancyId Vacancy, NodeName Node, TimelineId Timeline, Lsn EndOfWal, int FailoverPriority) : ClusterEvent;
+public sealed record NodeStood(VacancyId Vacancy, NodeName Node, TimelineId Timeline, Lsn<ProvenEnd> EndOfWal, int FailoverPriority) : ClusterEvent;
 /// <summary>A node declined to stand.</summary>
 /// <param name="Vacancy">The vacancy.</param>
 /// <param name="Node">Who.</param>
@@ -164,7 +164,7 @@ public sealed record LeaderPromoted(Promotion Promotion) : ClusterEvent;
 /// <param name="Epoch">Under which epoch.</param>
 /// <param name="Timeline">The timeline that it wrote.</param>
 /// <param name="ShutdownLsn">Where its shutdown checkpoint begins: whoever has more has everything.</param>
-public sealed record FollowingBegan(NodeName Node, Epoch Epoch, TimelineId Timeline, Lsn ShutdownLsn) : ClusterEvent;
+public sealed record FollowingBegan(NodeName Node, Epoch Epoch, TimelineId Timeline, Lsn<CheckpointStart> ShutdownLsn) : ClusterEvent;
 
 /// <summary>The cluster follows nobody outside of it any more.</summary>
 /// <param name="Leader">Who is to be promoted.</param>
@@ -188,7 +188,7 @@ public sealed record ClientsResumed(NodeName Node) : ClusterEvent;
 /// <param name="Node">Whose.</param>
 /// <param name="Epoch">Its epoch.</param>
 /// <param name="CheckpointLsn">Where.</param>
-public sealed record LeaderCheckpointed(NodeName Node, Epoch Epoch, Lsn CheckpointLsn) : ClusterEvent;
+public sealed record LeaderCheckpointed(NodeName Node, Epoch Epoch, Lsn<CheckpointStart> CheckpointLsn) : ClusterEvent;
 /// <summary>A node reported for the first time or again after silence.</summary>
 /// <param name="Node">Who.</param>
 /// <param name="AfterSilence">Whether it had gone silent.</param>
@@ -302,7 +302,7 @@ public sealed record ClusterWiped(string Reason) : ClusterEvent;
 /// <param name="EndOfWal">Its end of WAL.</param>
 /// <param name="FailoverPriority">Its priority.</param>
 public sealed record CandidateVerdict(
-    NodeName Node, bool Eligible, VerdictRule Rule, [property: JsonPropertyName("reason")] Grounds Why, TimelineId Timeline, Lsn EndOfWal,
+    NodeName Node, bool Eligible, VerdictRule Rule, [property: JsonPropertyName("reason")] Grounds Why, TimelineId Timeline, Lsn<ProvenEnd> EndOfWal,
     int FailoverPriority)
 {
     /// <summary>Why, in words.</summary>

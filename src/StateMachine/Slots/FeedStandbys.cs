@@ -47,7 +47,7 @@ public static class FeedStandbys
             string name = slot.Name;
             // By the position from which an election measures.
             return slot.Active
-                ? before.Contains(name) || Lsn.Lag(at, lease.WriteLsn) <= view.State.Settings.MaximumLagOnFailover
+                ? before.Contains(name) || Lsn.Lag(at, lease.KnownLsn) <= view.State.Settings.MaximumLagOnFailover
                 : before.Contains(name) && idle.IdleMs(name, view.NowMs) < view.State.Settings.TtlMs
                     && (idle.WasUsed(name) || (member.Presence == MemberPresence.Alive && member.Name != former));
         }

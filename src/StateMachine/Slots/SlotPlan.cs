@@ -106,7 +106,7 @@ public static class SlotPlan
         ClusterState state = view.State;
         if (!view.StateIsCurrent) return null;
         // Until it is promoted its lease says where the last leader wrote, which may have had more.
-        if (member.Name == state.Leader) return state is { Leadership: Led, Lease: { WriteLsn.IsValid: true } lease } ? lease.WriteLsn : null;
+        if (member.Name == state.Leader) return state is { Leadership: Led, Lease: { KnownLsn.IsValid: true } lease } ? lease.KnownLsn : null;
         Lsn reached = member.Report.ReachedLsn;
         if (state.LatestPromotion is { } latest && member.Report.Timeline < latest.Timeline && reached.IsValid)
         {

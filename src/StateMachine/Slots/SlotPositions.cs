@@ -38,7 +38,7 @@ public static class SlotPositions
         foreach (Member member in state.Settings.Postgresql.UseSlots ? state.Members.Values : [])
         {
             if (member.IsSlotReleased || MemberTags.Of(member.Report).NoStream) continue;
-            Lsn at = member.Name == lease.Holder ? lease.WriteLsn : member.Report.ReachedLsn;
+            Lsn at = member.Name == lease.Holder ? lease.KnownLsn : member.Report.ReachedLsn;
             if (at.IsValid) positions[SlotNames.Of(member.Name)] = at;
         }
         foreach (SlotPosition slot in lease.Slots.Where(static slot => slot.Position.IsValid))

@@ -17,7 +17,7 @@ public sealed record Following(long RequestIndex)
     public TimelineId LastTimeline { get; init; }
 
     /// <summary>Where the shutdown checkpoint of that primary begins, hence the end of everything it acknowledged; 0/0 when there was none.</summary>
-    public Lsn ShutdownLsn { get; init; }
+    public Lsn<CheckpointStart> ShutdownLsn { get; init; }
 
     /// <summary>Whether a primary of this cluster was demoted for it, so that another cluster can wait for its last WAL.</summary>
     [JsonIgnore] public bool HasEnd => ShutdownLsn.IsValid;

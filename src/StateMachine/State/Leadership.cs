@@ -100,8 +100,8 @@ public sealed record InitializationClaim(NodeName Node, long ClaimIndex, long La
 /// of the completion) here.</param>
 /// <param name="OwnRenewal">Whether the holder renewed since it acquired; before, it must not become writable.</param>
 /// <param name="Unbounded">Whether the holder was told that it needs no renewals (pause); expiry is refused while this holds.</param>
-/// <param name="WriteLsn">The primary's write position at its last renewal. Until the holder is promoted: the end of its WAL or the former primary's write
-/// position, whichever is further.</param>
+/// <param name="KnownLsn">How far the cluster's WAL is known to go, whoever wrote it: the primary's write position at its last renewal. Until the holder is
+/// promoted: the end of its WAL or the former primary's write position, whichever is further.</param>
 /// <param name="Slots">Positions of replication slots at the last renewal, sorted by name.</param>
 /// <param name="Barred">Nodes whose promotion or start failed in the vacancies before this leadership; forgotten once it is promoted.</param>
 public sealed record LeaderLease(
@@ -112,7 +112,7 @@ public sealed record LeaderLease(
     CommandId RenewedBy,
     bool OwnRenewal,
     bool Unbounded,
-    [property: JsonPropertyName("last_lsn")] Lsn WriteLsn,
+    [property: JsonPropertyName("last_lsn")] Lsn KnownLsn,
     ImmutableArray<SlotPosition> Slots,
     ImmutableSortedSet<NodeName> Barred)
 {

@@ -85,13 +85,13 @@ public sealed record MemberReport
     /// <summary>Timeline it runs on; that of its control file when it does not run, and unknown without data.</summary>
     public TimelineId Timeline { get; init; }
     /// <summary>Write position of a primary.</summary>
-    public Lsn WriteLsn { get; init; }
+    public Lsn<WriteEnd> WriteLsn { get; init; }
     /// <summary>Received position of a standby; 0/0 when nothing was received since its start.</summary>
-    public Lsn ReceiveLsn { get; init; }
+    public Lsn<FlushEnd> ReceiveLsn { get; init; }
     /// <summary>Replayed position of a standby.</summary>
-    public Lsn ReplayLsn { get; init; }
+    public Lsn<ReplayEnd> ReplayLsn { get; init; }
     /// <summary>Everything that a standby has: what it received, or replayed from an archive.</summary>
-    [JsonIgnore] public Lsn ReachedLsn => Lsn.Max(ReceiveLsn, ReplayLsn);
+    [JsonIgnore] public Lsn ReachedLsn => Lsn.Reached(ReceiveLsn, ReplayLsn);
     /// <summary><c>streaming</c>, <c>in archive recovery</c>, or empty.</summary>
     public string ReplicationState { get; init; } = "";
     /// <summary>Version of the agent.</summary>

@@ -10,7 +10,7 @@ namespace Patroni.Raft.StateMachine;
 /// <param name="SeenMs">When that was seen last, CLOCK_BOOTTIME milliseconds.</param>
 /// <param name="IsOwing">Whether it had been sent more by then.</param>
 /// <param name="SilentMs">For how long it has confirmed nothing of that, in milliseconds.</param>
-public sealed record StandbyPulse(Lsn FlushLsn, long SeenMs, bool IsOwing, long SilentMs)
+public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOwing, long SilentMs)
 {
     /// <summary>The doubt about who confirms nothing.</summary>
     internal const int Silent = 2;

@@ -8,7 +8,7 @@ namespace Patroni.Raft.StateMachine;
 /// <param name="WriteLsn">Written there, not flushed.</param>
 /// <param name="FlushLsn">Flushed there.</param>
 /// <param name="ReplayLsn">Replayed there.</param>
-public sealed record ConnectedStandby(string ApplicationName, bool IsStreaming, Lsn WriteLsn, Lsn FlushLsn, Lsn ReplayLsn)
+public sealed record ConnectedStandby(string ApplicationName, bool IsStreaming, Lsn<WriteEnd> WriteLsn, Lsn<FlushEnd> FlushLsn, Lsn<ReplayEnd> ReplayLsn)
 {
     /// <summary>How far WAL was sent to it; 0/0 when that is not known.</summary>
     public Lsn SentLsn { get; init; }

@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine;
 /// <param name="SystemIdentifier">Database system identifier.</param>
 /// <param name="Timeline">The timeline that the primary wrote last.</param>
 /// <param name="ShutdownLsn">Where its shutdown checkpoint begins.</param>
-public sealed record DemotionToken(ulong SystemIdentifier, TimelineId Timeline, Lsn ShutdownLsn)
+public sealed record DemotionToken(ulong SystemIdentifier, TimelineId Timeline, Lsn<CheckpointStart> ShutdownLsn)
 {
     /// <summary>More than a checkpoint record takes, also where a page begins within it.</summary>
     private const long CheckpointBytes = 256;
@@ -32,7 +32,7 @@ public sealed record DemotionToken(ulong SystemIdentifier, TimelineId Timeline, 
         && ulong.TryParse(system, NumberStyles.None, CultureInfo.InvariantCulture, out ulong identifier) && identifier != 0
         && uint.TryParse(timeline, NumberStyles.None, CultureInfo.InvariantCulture, out uint number) && number != 0
         && Lsn.TryParse(position, out Lsn lsn) && lsn.IsValid
-            ? new(identifier, new(number), lsn)
+            ? new(identifier, new(number), lsn.As<CheckpointStart>())
             : null;
 
     /// <inheritdoc/>

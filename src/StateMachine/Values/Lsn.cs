@@ -51,6 +51,16 @@ public readonly record struct Lsn(ulong Value) : IComparable<Lsn>
     /// <summary>Orders positions.</summary>
     public static bool operator >=(Lsn left, Lsn right) => left.Value >= right.Value;
 
+    /// <summary>Says what the position means; for whoever has read it from PostgreSQL, or has proven it.</summary>
+    public Lsn<TMeaning> As<TMeaning>()
+        where TMeaning : ILsnMeaning => new(Value);
+
+    /// <summary>
+    /// How far a standby has WAL at least. What it received may be behind what it replayed: streaming begins at the start of a segment, and the archive
+    /// does not count as received.
+    /// </summary>
+    public static Lsn Reached(Lsn<FlushEnd>? received, Lsn<ReplayEnd>? replayed) => Max(received ?? default, replayed ?? default);
+
     /// <summary>The greater of two positions.</summary>
     public static Lsn Max(Lsn left, Lsn right) => left.Value >= right.Value ? left : right;
 }

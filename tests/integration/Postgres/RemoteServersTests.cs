@@ -57,7 +57,7 @@ public sealed class RemoteServersTests
         await site.UntilAsync(status => status.ReplayLsn >= end);
         ImmutableArray<TimelineFork> history = [new(new(1), first.ForkLsn)];
         TimelineBeginning mine = TimelineBeginning.Read(site.Settings.DataDir, (await site.ControlAsync()).WalSegmentSizeBytes, new(1),
-            new StandbyServer(first.Timeline, end, end, null, true, history))!;
+            new StandbyServer(first.Timeline, end.As<ProvenEnd>(), end.As<ReplayEnd>(), null, true, history))!;
         Assert.NotEmpty(mine.Wal);
         Assert.False(await DiffersAsync(lost));
         Assert.True(await DiffersAsync(next));

@@ -155,7 +155,7 @@ public sealed class ScriptPlayer
     private Command OfStandbyCluster(LeaderLease lease, Following following) => following.HasBegun
         ? lease.OwnRenewal && Pick(4) > 0 ? new ReportStandbyLeader(AnyEpoch, Holder, new(1 + Pick(4)), Rarely ? [new(new(9), AnyLsn)] : [])
             : new RenewLeader(AnyEpoch, Holder, 1000, false, AnyLsn, [])
-        : new FollowRemote(AnyEpoch, Holder, Rarely ? 1 : following.RequestIndex, State.LatestPromotion?.Timeline ?? new(1), AnyLsn);
+        : new FollowRemote(AnyEpoch, Holder, Rarely ? 1 : following.RequestIndex, State.LatestPromotion?.Timeline ?? new(1), AnyLsn.As<CheckpointStart>());
 
     private Command Any() => (State.Leadership is Uninitialized or Initializing && Pick(2) == 0 ? Pick(4) : Pick(34)) switch
     {
@@ -168,10 +168,10 @@ public sealed class ScriptPlayer
         10 => new WithdrawFromElection(AnyVacancy, AnyNode, "restart"),
         11 => new CloseElection(AnyVacancy),
         12 or 13 or 14 => new RenewLeader(AnyEpoch, Holder, 1000 * (Pick(10) + (Rarely ? 0u : 1)), Pick(6) == 0, AnyLsn, [new("slot", AnyLsn)]),
-        15 => new ReleaseLeader(AnyEpoch, Holder, (VacancyReason)(1 + Pick(6)), "done", AnyLsn, Pick(2) == 0 ? null : AnyNode),
+        15 => new ReleaseLeader(AnyEpoch, Holder, (VacancyReason)(1 + Pick(6)), "done", AnyLsn.As<CheckpointStart>(), Pick(2) == 0 ? null : AnyNode),
         16 or 17 => new ExpireLeader(AnyEpoch, LastRenewal, Pick(4) == 0),
         18 or 19 => Promoted(),
-        20 => new ReportCheckpointed(AnyEpoch, Holder, AnyLsn),
+        20 => new ReportCheckpointed(AnyEpoch, Holder, AnyLsn.As<CheckpointStart>()),
         21 or 22 => Touch(AnyNode),
         23 when Pick(2) == 0 && State.Members.Values.FirstOrDefault(static member => member.Presence == MemberPresence.Silent) is { } silent =>
             new ReleaseMemberSlot(silent.Name, silent.LastTouchIndex - (Rarely ? 1 : 0)),
@@ -233,7 +233,8 @@ public sealed class ScriptPlayer
             if (promotion.ParentTimeline.IsKnown && promotion.Timeline.Value <= timeline && !(Rarely && Rarely))
                 history.Add(new(promotion.ParentTimeline, Rarely && Rarely ? AnyLsn : promotion.ForkLsn));
         }
-        return new(AnyVacancy, node, DataOf(node), new(timeline), AnyLsn, AnyLsn, Rarely ? 0 : 1 + (int)Pick(2), history.ToImmutable());
+        return new(AnyVacancy, node, DataOf(node), new(timeline), AnyLsn.As<ProvenEnd>(), AnyLsn.As<ReplayEnd>(), Rarely ? 0 : 1 + (int)Pick(2),
+            history.ToImmutable());
     }
 
     private DeclineElection Decline(NodeName node) => new(AnyVacancy, node, DataOf(node), "nicht bereit");

@@ -45,7 +45,7 @@ public sealed class FeedStandbysProperties
             Take();
         }
 
-        ulong winner = at.Values.Where(own => state.Lease!.WriteLsn.Value <= own + (ulong)state.Settings.MaximumLagOnFailover).DefaultIfEmpty(ulong.MaxValue)
+        ulong winner = at.Values.Where(own => state.Lease!.KnownLsn.Value <= own + (ulong)state.Settings.MaximumLagOnFailover).DefaultIfEmpty(ulong.MaxValue)
             .Max();
         Assert.True(!anybody || consumed <= winner, $"the consumer has {consumed}, the next primary {winner}");
 
@@ -61,7 +61,7 @@ public sealed class FeedStandbysProperties
     }
 
     private static ClusterState Renewed(ClusterState state, ulong end) =>
-        state with { Leadership = (Led)state.Leadership with { Lease = state.Lease! with { WriteLsn = new(end) } } };
+        state with { Leadership = (Led)state.Leadership with { Lease = state.Lease! with { KnownLsn = new(end) } } };
 
     private static ClusterState State()
     {

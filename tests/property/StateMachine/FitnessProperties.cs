@@ -34,20 +34,21 @@ public sealed class FitnessProperties
             DiskTrouble = "",
             ReplicationState = "streaming",
             Timeline = led.Promotion.Timeline,
-            ReceiveLsn = led.Lease.WriteLsn,
+            ReceiveLsn = led.Lease.KnownLsn.As<FlushEnd>(),
         },
     };
 
     /// <summary>The primary has stopped cleanly, and the candidate has all of its WAL; who streams has its history too.</summary>
     private static ElectionResult ElectionAfterSwitchover(ClusterState state, Led led, Member candidate)
     {
-        Lsn shutdown = new(led.Lease.WriteLsn.Value + 1), end = new(shutdown.Value + 1);
-        var release = new ReleaseLeader(led.Lease.Epoch, led.Lease.Holder, VacancyReason.Switchover, "", shutdown, candidate.Name);
+        Lsn shutdown = new(led.Lease.KnownLsn.Value + 1), end = new(shutdown.Value + 1);
+        var release = new ReleaseLeader(led.Lease.Epoch, led.Lease.Holder, VacancyReason.Switchover, "", shutdown.As<CheckpointStart>(), candidate.Name);
         ApplyResult released = ClusterStateMachine.Apply(state, new(led.Lease.RenewedBy with { Sequence = 1_000_000 }, 0, release), state.AppliedIndex + 1);
         Assert.True(released.Outcome.IsAccepted, released.Outcome.Reason);
         ClusterState vacant = released.State;
         ImmutableArray<TimelineFork> history = led.Promotion.ParentTimeline.IsKnown ? [new(led.Promotion.ParentTimeline, led.Promotion.ForkLsn)] : [];
-        var stand = new Stand(new(99, 1), candidate.Name, candidate.Report.Incarnation, led.Promotion.Timeline, end, end, 1, history, vacant.AppliedIndex + 1);
+        var stand = new Stand(new(99, 1), candidate.Name, candidate.Report.Incarnation, led.Promotion.Timeline, end.As<ProvenEnd>(), end.As<ReplayEnd>(), 1,
+            history, vacant.AppliedIndex + 1);
         return ElectionRules.Judge(vacant, vacant.Vacancy! with { Stands = vacant.Vacancy.Stands.Add(candidate.Name, stand) });
     }
 }

@@ -93,8 +93,8 @@ public sealed class SlotPlanProperties
     private static NodeView View(ClusterState state, NodeName self, ImmutableArray<ReplicationSlot> slots)
     {
         ServerView server = state.Leader == self
-            ? new PrimaryServer(new(1), End, new(1), new(900), [])
-            : new StandbyServer(new(1), End, End, null, true, []);
+            ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
+            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), null, true, []);
         return NodeViews.Of(state, self, server, nowMs: 1) with { Slots = slots };
     }
 

@@ -92,13 +92,13 @@ public sealed class SnapshotProperties
             return turn % 3 == 0
                 ? new CloseElection(vacancy.Id)
                 : new StandForElection(vacancy.Id, stander, state.Members[stander].Report.Incarnation, state.LatestPromotion!.Timeline,
-                    Lsn.Max(vacancy.LastLeaderLsn, new(1)), default, 1, [.. history]);
+                    (Lsn.Max(vacancy.LastLeaderLsn, new(1))).As<ProvenEnd>(), default, 1, [.. history]);
         }
         LeaderLease lease = state.Lease!;
         if (!lease.OwnRenewal) return new RenewLeader(lease.Epoch, lease.Holder, 10_000, false, default, []);
         if (state.Leadership is Elected)
             return new ReportPromoted(lease.Epoch, lease.Holder, state.LatestPromotion!.Timeline.Next, state.LatestPromotion.Timeline,
-                Lsn.Max(lease.WriteLsn, new(1)));
+                Lsn.Max(lease.KnownLsn, new(1)));
         return turn switch
         {
             0 when random.Next(4) == 0 => new ExpireLeader(lease.Epoch, lease.LastRenewalIndex, false),
@@ -106,8 +106,8 @@ public sealed class SnapshotProperties
             2 => new SetSyncState(lease.Epoch, state.Sync.Version, lease.Holder, [], 0),
             3 => new PatchConfig("""{"ttl":-5}""", 0),
             < 20 =>
-                new RenewLeader(lease.Epoch, lease.Holder, 10_000, false, new(lease.WriteLsn.Value + 100_000),
-                    [new("slot_b", lease.WriteLsn), new("slot_c", lease.WriteLsn)]),
+                new RenewLeader(lease.Epoch, lease.Holder, 10_000, false, new(lease.KnownLsn.Value + 100_000),
+                    [new("slot_b", lease.KnownLsn), new("slot_c", lease.KnownLsn)]),
             _ => Touch(state, random),
         };
     }

@@ -61,7 +61,7 @@ public sealed class SlotEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         LeaderLease lease = api.Node.Cluster.Lease;
         api.Node.Do(new PatchConfig("""{"slots":{"archive":{"type":"physical"},"node2":{"type":"physical"}}}""", 0));
-        api.Node.Do(new RenewLeader(lease.Epoch, lease.Holder, lease.TtlMs, false, lease.WriteLsn, [new("archive", new(5))]));
+        api.Node.Do(new RenewLeader(lease.Epoch, lease.Holder, lease.TtlMs, false, lease.KnownLsn, [new("archive", new(5))]));
         Assert.Contains("""
             "status": {"optime": 67108864, "slots": {"archive": 5, "node0": 67108864, "node1": 67108864, "node2": 67108864}, "retain_slots": ["node0", "node1"]}
             """.Trim(), (await api.SendAsync("GET", "/state")).Text);

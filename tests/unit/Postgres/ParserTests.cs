@@ -192,6 +192,7 @@ public sealed class ParserTests
     [InlineData("0/9", "0/5", null, EndOfWalBasis.Streamed, "0/9")]
     [InlineData("0/3", "0/5", null, EndOfWalBasis.Streamed, "0/5")]
     public void The_end_of_wal_is_known_only_for_a_reason(string? receive, string? replay, string? wait, EndOfWalBasis basis, string end) =>
-        Assert.Equal(new KnownEndOfWal(basis, Lsn.Parse(end)),
-            KnownEndOfWal.OfStandby(receive is null ? null : Lsn.Parse(receive), replay is null ? null : Lsn.Parse(replay), wait));
+        Assert.Equal(new KnownEndOfWal(basis, Lsn.Parse(end).As<ProvenEnd>()),
+            KnownEndOfWal.OfStandby(receive is null ? null : Lsn.Parse(receive).As<FlushEnd>(),
+                replay is null ? null : Lsn.Parse(replay).As<ReplayEnd>(), wait));
 }

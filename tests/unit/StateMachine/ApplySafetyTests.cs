@@ -225,7 +225,7 @@ public sealed class ApplySafetyTests
         cluster.Accept(cluster.Stand("b", 9_000));
         cluster.Close();
         cluster.Promote(2, 1, 9_000);
-        Assert.Equal(new Lsn(9_000), cluster.Lease.WriteLsn);
+        Assert.Equal(new Lsn(9_000), cluster.Lease.KnownLsn);
     }
 
     [Fact]

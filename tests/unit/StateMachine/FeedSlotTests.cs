@@ -37,7 +37,9 @@ public sealed class FeedSlotTests
     {
         NowMs = 1,
         UnixNowMs = 1,
-        Server = cluster.State.Leader?.Value == self ? new PrimaryServer(new(1), End, new(1), new(900), []) : new StandbyServer(new(1), End, End, A, true, []),
+        Server = cluster.State.Leader?.Value == self
+            ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
+            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []),
         Report = TestCluster.Report(self) with { ServerVersion = 170002 },
         Slots = [.. slots],
     };
@@ -366,7 +368,7 @@ public sealed class FeedSlotTests
         cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
         Assert.Equal("Keep Needed", Feed(View(cluster, "a", Made)));
         Assert.Equal("Keep Copy", Feed(View(cluster, "b", Made with { IsSynced = true })));
-        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), End));
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), End.As<CheckpointStart>()));
         cluster.Renew(End.Value);
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
         Assert.Equal("Drop Former", Feed(View(cluster, "b", Made)));
@@ -508,7 +510,7 @@ public sealed class FeedSlotTests
         cluster.Accept(cluster.Stand("b", 2000));
         cluster.Close();
         NodeView elected = View(cluster, "b", Standby("a", active: false), Standby("c", active: false, at: 1500)) with
-        { Server = new StandbyServer(new(1), End, End, null, false, []) };
+        { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), null, false, []) };
         SlotWatch watch = SlotWatch.None.Observe(elected.Slots, 1).Observe(elected.Server, elected.Slots, 1);
         // Nobody knows of its promotion yet: whoever comes back may be elected without it.
         Assert.Equal("a c", Awaited(elected, watch));

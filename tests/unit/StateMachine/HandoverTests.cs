@@ -21,8 +21,8 @@ public sealed class HandoverTests
     [Fact]
     public void Whoever_has_the_record_of_the_shutdown_checkpoint_may_take_over()
     {
-        Assert.Null(HandoverRules.WhoHasAll(Received(5000, 4999).State, A, Checkpoint));
-        Assert.Equal("c", HandoverRules.WhoHasAll(Received(5000, 5001).State, A, Checkpoint)?.Value);
+        Assert.Null(HandoverRules.WhoHasAll(Received(5000, 4999).State, A, Checkpoint.As<CheckpointStart>()));
+        Assert.Equal("c", HandoverRules.WhoHasAll(Received(5000, 5001).State, A, Checkpoint.As<CheckpointStart>())?.Value);
         Assert.Null(HandoverRules.WhoHasAll(Received(5001, 5001).State, A, default));
     }
 
@@ -31,9 +31,9 @@ public sealed class HandoverTests
     {
         TestCluster cluster = Received(5000, 5001);
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, new("b"), null, ""));
-        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint));
+        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint.As<CheckpointStart>()));
         cluster.Accept(new TouchMember(new("b"), Report("b") with { ReceiveLsn = new(6000) }));
-        Assert.Equal("b", HandoverRules.WhoHasAll(cluster.State, A, Checkpoint)?.Value);
+        Assert.Equal("b", HandoverRules.WhoHasAll(cluster.State, A, Checkpoint.As<CheckpointStart>())?.Value);
     }
 
     /// <summary>The candidate's disk was full; nothing else could be asked for until it led.</summary>
@@ -72,10 +72,10 @@ public sealed class HandoverTests
     {
         TestCluster cluster = Received(5001, 4000);
         cluster.Accept(new TouchMember(new("b"), Report("b") with { ReceiveLsn = new(5001), TagsJson = """{"nofailover":true}""" }));
-        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint));
+        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint.As<CheckpointStart>()));
         cluster = Received(5001, 4000);
         cluster.Accept(cluster.Sync(0, "c"));
-        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint));
-        Assert.Null(HandoverRules.WhoHasAll(Received(5001, 5001).State, new("b"), Checkpoint));
+        Assert.Null(HandoverRules.WhoHasAll(cluster.State, A, Checkpoint.As<CheckpointStart>()));
+        Assert.Null(HandoverRules.WhoHasAll(Received(5001, 5001).State, new("b"), Checkpoint.As<CheckpointStart>()));
     }
 }

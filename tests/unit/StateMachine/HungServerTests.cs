@@ -49,7 +49,7 @@ public sealed class HungServerTests
         cluster.Accept(
             new TouchMember(new("a"),
                 TestCluster.Report("a") with
-                { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.WriteLsn }));
+                { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.KnownLsn.As<FlushEnd>() }));
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("a"), null, ""));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(NodeDecisions.Decide(View(cluster, For(cluster, 1))).Effects));
     }

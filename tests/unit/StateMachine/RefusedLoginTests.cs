@@ -34,7 +34,7 @@ public sealed class RefusedLoginTests
     {
         TestCluster cluster = Led("a", "b");
         RenewLeader renewal = RoutineProposals.Renewal(View(cluster, A, Refusing(PostgresRole.Primary)), RoutineMemory.Empty)!;
-        Assert.Equal((cluster.Lease.Epoch, cluster.Lease.WriteLsn, false), (renewal.Epoch, renewal.WriteLsn, renewal.Unbounded));
+        Assert.Equal((cluster.Lease.Epoch, cluster.Lease.KnownLsn, false), (renewal.Epoch, renewal.KnownLsn, renewal.Unbounded));
     }
 
     [Fact]
@@ -44,7 +44,7 @@ public sealed class RefusedLoginTests
         cluster.Accept(
             new TouchMember(
                 B, Report("b") with
-                { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.WriteLsn }));
+                { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.KnownLsn.As<FlushEnd>() }));
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, ""));
         Decision decided = NodeDecisions.Decide(View(cluster, A, Refusing(PostgresRole.Primary)));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(decided.Effects));

@@ -92,8 +92,8 @@ internal sealed class ScenarioRunner
         Lsn end = args.Lsn("end");
         ServerView server = args.Plain[2] switch
         {
-            "primary" => new PrimaryServer(timeline, end, timeline, end, History(args)),
-            "standby" => new StandbyServer(timeline, end, end, TestCluster.Name(args["from"]), args.Has("streaming"), History(args)),
+            "primary" => new PrimaryServer(timeline, end.As<WriteEnd>(), timeline, end.As<CheckpointStart>(), History(args)),
+            "standby" => new StandbyServer(timeline, end.As<ProvenEnd>(), end.As<ReplayEnd>(), TestCluster.Name(args["from"]), args.Has("streaming"), History(args)),
             "nothing" => new ServerStopped(),
             var other => throw new FormatException($"'{other}' is nothing that a node observes."),
         };
@@ -174,19 +174,19 @@ internal sealed class ScenarioRunner
         return args.Verb switch
         {
             "stand" =>
-                new StandForElection(Vacancy(args), node, Data(args, node), new(args.Number("timeline", 1)), args.Lsn("end"), args.Lsn("end"),
+                new StandForElection(Vacancy(args), node, Data(args, node), new(args.Number("timeline", 1)), args.Lsn("end").As<ProvenEnd>(), args.Lsn("end").As<ReplayEnd>(),
                     (int)args.Number("priority", 1), History(args)),
             "decline" => new DeclineElection(Vacancy(args), node, Data(args, node), string.Join(' ', args.Plain.Skip(1))),
             "withdraw" => new WithdrawFromElection(Vacancy(args), node, string.Join(' ', args.Plain.Skip(1))),
             "close" => new CloseElection(Vacancy(args)),
             "renew" => new RenewLeader(Epoch(args, epoch), Holder(args), 10_000, args.Has("unbounded"), args.Lsn("lsn"), []),
             "release" =>
-                new ReleaseLeader(epoch, Holder(args), Enum.Parse<VacancyReason>(args["reason"]!), args["reason"]!.ToLowerInvariant(), args.Lsn("shutdown"),
+                new ReleaseLeader(epoch, Holder(args), Enum.Parse<VacancyReason>(args["reason"]!), args["reason"]!.ToLowerInvariant(), args.Lsn("shutdown").As<CheckpointStart>(),
                     TestCluster.Name(args["to"])),
             "expire" =>
                 new ExpireLeader(Epoch(args, epoch), args.Number("seen", (uint)(state.Lease?.LastRenewalIndex ?? 0)), args.Has("force"),
                     TestCluster.Name(args["by"])),
-            "checkpointed" => new ReportCheckpointed(Epoch(args, epoch), Holder(args), args.Lsn("at")),
+            "checkpointed" => new ReportCheckpointed(Epoch(args, epoch), Holder(args), args.Lsn("at").As<CheckpointStart>()),
             "promoted" => new ReportPromoted(Epoch(args, epoch), Holder(args), new(args.Number("timeline", 1)), new(args.Number("from", 0)), args.Lsn("fork")),
             "touch" => new TouchMember(node, TestCluster.Report(node.Value, args.Number("timeline", 1)) with
             {
@@ -197,7 +197,7 @@ internal sealed class ScenarioRunner
                 Role = args.Has("primary") ? PostgresRole.Primary : PostgresRole.Replica,
                 Origin = args["origin"] is { } origin ? Enum.Parse<DataOrigin>(origin) : DataOrigin.Unknown,
                 Note = (args["note"] ?? "").Replace('_', ' '),
-                ReceiveLsn = args.Lsn("lsn"),
+                ReceiveLsn = args.Lsn("lsn").As<FlushEnd>(),
             }),
             "sync" => new SetSyncState(epoch, args.Number("version", (uint)state.Sync.Version), args.Has("off") ? null : state.Leader,
                 [.. args.Plain.Where(static name => name != "off").Select(name => new SyncMember(new(name), Data(args, new(name))))],

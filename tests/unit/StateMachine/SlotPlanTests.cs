@@ -35,7 +35,9 @@ public sealed class SlotPlanTests
     private static NodeView View(TestCluster cluster, string self, params ReplicationSlot[] slots) => cluster.View(new(self), data: new NoData()) with
     {
         NowMs = 1,
-        Server = cluster.State.Leader?.Value == self ? new PrimaryServer(new(1), End, new(1), new(900), []) : new StandbyServer(new(1), End, End, A, true, []),
+        Server = cluster.State.Leader?.Value == self
+            ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
+            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []),
         Slots = [.. slots],
     };
 
@@ -118,7 +120,7 @@ public sealed class SlotPlanTests
     public void A_new_primary_makes_slots_before_its_first_checkpoint()
     {
         TestCluster cluster = Cluster("""{"member_slots_ttl":0}""");
-        NodeView view = TestCluster.Holding(cluster.View(A, new PrimaryServer(new(1), End, default, default, [])));
+        NodeView view = TestCluster.Holding(cluster.View(A, new PrimaryServer(new(1), End.As<WriteEnd>(), default, default, [])));
         Decision decision = NodeDecisions.Decide(view);
         Assert.Equal("leader.checkpoint", decision.Rule);
         Assert.True(SlotPlan.IsDue(view, decision));
@@ -252,14 +254,17 @@ public sealed class SlotPlanTests
         Assert.Equal("a keep Needed; b keep Needed", Plan(View(cluster, "c", Slot("a"), Slot("b")) with { StateIsCurrent = false }));
         // Behind another site WAL of a new timeline comes before the log hears of it.
         Assert.Equal("a keep Needed; b advance Position to 1700",
-            Plan(View(cluster, "c", Slot("a"), Slot("b")) with { Server = new StandbyServer(new(2), End, End, A, true, [TestCluster.Fork(1, 1700)]) }));
+            Plan(View(cluster, "c", Slot("a"), Slot("b")) with
+            {
+                Server = new StandbyServer(new(2), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, [TestCluster.Fork(1, 1700)]),
+            }));
 
         cluster.Renew(1950);
         Assert.StartsWith("a advance Position to 1950; ", Plan(View(cluster, "c", Slot("a"), Slot("b"))));
         cluster.Release(VacancyReason.LeaseExpired, 0, "b");
         cluster.Accept(cluster.Stand("b", 1500));
         if (cluster.State.Leader is null) cluster.Close();
-        Assert.Equal((new NodeName("b"), new Lsn(1950)), (cluster.State.Leader!.Value, cluster.Lease.WriteLsn));
+        Assert.Equal((new NodeName("b"), new Lsn(1950)), (cluster.State.Leader!.Value, cluster.Lease.KnownLsn));
         Assert.Contains("b keep Needed", Plan(View(cluster, "c", Slot("a"), Slot("b"))));
     }
 
@@ -277,11 +282,11 @@ public sealed class SlotPlanTests
             Plan(View(cluster, "b", Slot("a"), Slot("barman"), Slot("c"), Slot("far"))));
         // PostgreSQL cannot move it beyond what is replayed here.
         NodeView behind = View(cluster, "b", Slot("a"), Slot("barman"), Slot("c"), Slot("far")) with
-        { Server = new StandbyServer(new(1), End, new(1100), A, true, []) };
+        { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), new(1100), A, true, []) };
         Assert.Contains("barman advance Position to 1100", Plan(behind));
         Assert.Contains("barman keep Unready", Plan(View(cluster, "b", Slot("barman", 1300))));
         Assert.Contains("barman advance Position to 1900",
-            Plan(behind with { Server = new StandbyServer(new(1), End, End, A, true, []), ToldSlots = [new("barman", new(1900))] }));
+            Plan(behind with { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []), ToldSlots = [new("barman", new(1900))] }));
         // A member whose slot is permanent keeps it however long it is away.
         cluster.Silence("c");
         cluster.Accept(new ReleaseMemberSlot(C, cluster.State.Members[C].LastTouchIndex));
