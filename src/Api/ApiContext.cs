@@ -4,7 +4,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api;
 

@@ -8,7 +8,7 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Completion;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli;

@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace Patroni.Raft.Raft;
 
 /// <summary>The result of a change of the group's membership.</summary>

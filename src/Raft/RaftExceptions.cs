@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace Patroni.Raft.Raft;
 
 /// <summary>Nobody leads, or the leader was not reachable, until the timeout; the proposal was never appended by a leader that this node knows of.</summary>

@@ -2,8 +2,7 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
-using Patroni.Raft.ChaosTests.Network;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;

@@ -1,5 +1,4 @@
 using System.Net;
-using Microsoft.Extensions.Logging;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
 using Patroni.Raft.RaftDriver;

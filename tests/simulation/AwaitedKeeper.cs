@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine;
 
 namespace Patroni.Raft.Simulation;
 

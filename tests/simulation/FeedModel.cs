@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Simulation;
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Simulation;
 

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;
 

@@ -1,6 +1,7 @@
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Configuration;
 

@@ -4,7 +4,7 @@ using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
 

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
 

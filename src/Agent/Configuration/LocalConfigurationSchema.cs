@@ -1,5 +1,5 @@
-using Patroni.Raft.StateMachine;
-using static Patroni.Raft.StateMachine.SettingSchemas;
+using Patroni.Raft.StateMachine.Configuration;
+using static Patroni.Raft.StateMachine.Configuration.SettingSchemas;
 
 namespace Patroni.Raft.Agent.Configuration;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using static Patroni.Raft.Agent.Configuration.NodeConfigurationReader;
 
 namespace Patroni.Raft.Agent.Configuration;

@@ -4,7 +4,9 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -108,7 +110,7 @@ public sealed partial class ActionExecutor
         if (instance.Controller.EndProcesses(consumers) is > 0 and var ended) LogSentAway(ended);
         while (guards && await Task.WhenAny(stop, Task.Delay(FeedPatience, CancellationToken.None)) != stop)
         {
-            WriteAwaited(StateMachine.FeedStandbys.None);
+            WriteAwaited(StateMachine.Slots.FeedStandbys.None);
             instance.Controller.ReloadWhileStopping();
         }
     }

@@ -7,7 +7,11 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -19,7 +23,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed record ActionContext(ClusterState State, InstanceStatus? Status, TimelineId Timeline, Incarnation Incarnation)
 {
     /// <summary>The standbys for which change feeds wait once this node writes.</summary>
-    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.FeedStandbys.None;
+    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.Slots.FeedStandbys.None;
 }
 
 /// <summary>How an action went: null for success, else one sentence.</summary>

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Agent.Instance;
 

@@ -1,5 +1,5 @@
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Agent.Loop;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Node;
 
 namespace Patroni.Raft.Agent.Loop;
 

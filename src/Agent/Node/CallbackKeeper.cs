@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Agent.Node;
 

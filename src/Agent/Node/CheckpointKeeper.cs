@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 

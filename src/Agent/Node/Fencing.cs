@@ -4,7 +4,8 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Node;
 
 namespace Patroni.Raft.Agent.Node;
 

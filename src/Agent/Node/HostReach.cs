@@ -3,7 +3,9 @@ using System.Collections.Immutable;
 using System.Net.Sockets;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 

@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Agent.Node;
 

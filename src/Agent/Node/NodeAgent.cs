@@ -6,7 +6,9 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
 

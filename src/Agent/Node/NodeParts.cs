@@ -6,7 +6,12 @@ using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Agent.Watchdogs;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
 

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 

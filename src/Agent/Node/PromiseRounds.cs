@@ -4,7 +4,11 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 

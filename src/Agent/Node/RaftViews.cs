@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
 

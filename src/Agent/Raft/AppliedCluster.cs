@@ -1,4 +1,5 @@
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Raft;
 

@@ -3,7 +3,11 @@ using System.Net;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Raft;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 

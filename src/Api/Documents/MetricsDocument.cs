@@ -3,7 +3,7 @@ using System.Text;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 

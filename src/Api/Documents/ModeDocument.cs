@@ -1,5 +1,5 @@
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 

@@ -1,7 +1,11 @@
 using System.Text.Json;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Documents;
 

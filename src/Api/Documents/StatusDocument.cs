@@ -1,7 +1,9 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 

@@ -1,6 +1,8 @@
 using System.Numerics;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Documents;
 

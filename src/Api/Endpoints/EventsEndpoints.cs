@@ -7,7 +7,9 @@ using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;
 

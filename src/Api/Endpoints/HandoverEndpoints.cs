@@ -3,7 +3,9 @@ using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;
 

@@ -5,7 +5,6 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine;
 
 namespace Patroni.Raft.Api.Endpoints;
 

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Handover;
 

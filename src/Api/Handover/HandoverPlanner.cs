@@ -1,5 +1,11 @@
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Handover;
 

@@ -1,4 +1,7 @@
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Handover;
 

@@ -1,6 +1,6 @@
-using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.HealthChecks;
 

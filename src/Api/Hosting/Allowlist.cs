@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Hosting;
 

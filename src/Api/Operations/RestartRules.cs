@@ -3,7 +3,9 @@ using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Operations;
 

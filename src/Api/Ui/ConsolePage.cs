@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Ui;
 

@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Ui;
 

@@ -2,7 +2,8 @@ using System.Collections.Immutable;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Watching;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Checks;
 

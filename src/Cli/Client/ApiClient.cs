@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Client;
 

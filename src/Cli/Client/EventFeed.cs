@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Events;
 
 namespace Patroni.Raft.Cli.Client;
 

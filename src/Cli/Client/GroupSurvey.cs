@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Client;
 

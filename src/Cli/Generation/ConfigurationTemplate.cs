@@ -1,12 +1,11 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Generation;
 

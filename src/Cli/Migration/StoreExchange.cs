@@ -1,7 +1,7 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Migration;
 

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Migration;
 

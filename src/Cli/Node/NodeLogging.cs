@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Node;
 

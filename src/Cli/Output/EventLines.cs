@@ -1,6 +1,9 @@
 using System.Globalization;
 using System.Text.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Output;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Output;
 

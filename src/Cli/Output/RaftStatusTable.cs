@@ -1,6 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Output;
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Output;
 

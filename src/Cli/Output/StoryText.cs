@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Output;
 

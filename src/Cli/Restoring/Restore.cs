@@ -6,7 +6,8 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Cli.Restoring;
 

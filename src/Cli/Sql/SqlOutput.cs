@@ -1,7 +1,7 @@
 using System.Globalization;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Postgres.Queries;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Sql;
 

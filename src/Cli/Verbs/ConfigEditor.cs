@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Verbs;
 

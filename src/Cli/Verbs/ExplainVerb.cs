@@ -4,7 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Narrative;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -8,7 +8,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Verbs;
 

@@ -6,7 +6,7 @@ using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

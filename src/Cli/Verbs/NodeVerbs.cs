@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Node;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Postgres.Addresses;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

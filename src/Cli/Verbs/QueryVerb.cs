@@ -1,9 +1,6 @@
 using System.CommandLine;
-using Patroni.Raft.Cli.Client;
-using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Sql;
-using Patroni.Raft.StateMachine;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

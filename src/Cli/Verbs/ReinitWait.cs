@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Spectre.Console;
 
 namespace Patroni.Raft.Cli.Verbs;

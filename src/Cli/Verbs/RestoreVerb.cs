@@ -3,7 +3,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Verbs;
 

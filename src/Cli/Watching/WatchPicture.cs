@@ -1,7 +1,9 @@
 using System.Globalization;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Watching;
 

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Text;
 
 namespace Patroni.Raft.Postgres.Addresses;

@@ -1,7 +1,7 @@
 using System.Net;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -5,7 +5,7 @@ using System.Text;
 using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -3,7 +3,8 @@ using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -4,7 +4,9 @@ using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

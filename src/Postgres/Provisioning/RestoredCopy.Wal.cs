@@ -1,6 +1,6 @@
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -1,7 +1,7 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 
@@ -41,7 +41,7 @@ public readonly record struct KnownEndOfWal(EndOfWalBasis Basis, Lsn<ProvenEnd> 
     /// <param name="startupWaitEvent">wait_event of the startup process.</param>
     public static KnownEndOfWal OfStandby(Lsn<FlushEnd>? receive, Lsn<ReplayEnd>? replay, string? startupWaitEvent)
     {
-        Lsn<ProvenEnd> end = StateMachine.Lsn.Reached(receive, replay).As<ProvenEnd>();
+        Lsn<ProvenEnd> end = StateMachine.Values.Lsn.Reached(receive, replay).As<ProvenEnd>();
         if (receive is { IsValid: true }) return new(EndOfWalBasis.Streamed, end);
         // RecoveryWalAll is version 12's name for the wait in which all sources are exhausted.
         return end.IsValid && startupWaitEvent is "RecoveryRetrieveRetryInterval" or "RecoveryWalStream" or "RecoveryWalAll"

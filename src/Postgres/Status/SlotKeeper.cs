@@ -1,7 +1,8 @@
 using Npgsql;
 using Npgsql.Replication;
 using NpgsqlTypes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 

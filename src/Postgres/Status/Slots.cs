@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using Npgsql;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Npgsql;
-using Patroni.Raft.Postgres.Configuration;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 

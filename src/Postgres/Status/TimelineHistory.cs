@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using Patroni.Raft.Raft.Storage;
 
 namespace Patroni.Raft.Raft.Log;

@@ -1,6 +1,5 @@
 using System.Net;
 using DotNext.Net.Cluster;
-using DotNext.Net.Cluster.Consensus.Raft;
 using DotNext.Net.Cluster.Consensus.Raft.Extensions;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Raft.Log;

@@ -1,6 +1,12 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Apply;
 
 /// <summary>One application of one command: the state so far and the events so far.</summary>
 internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope, long index, Wording earlier)

@@ -1,4 +1,10 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Apply;
 
 public static partial class ClusterStateMachine
 {

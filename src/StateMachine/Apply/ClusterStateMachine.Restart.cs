@@ -1,4 +1,9 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Apply;
 
 public static partial class ClusterStateMachine
 {

@@ -1,6 +1,12 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Apply;
 
 /// <summary>What a command did.</summary>
 /// <param name="State">The new state.</param>

@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Apply;
 
 /// <summary>
 /// A proposal is applied once however often it is proposed. The window is bounded: the newest outcomes of the proposers used last.

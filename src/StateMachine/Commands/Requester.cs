@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Apply;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Commands;
 
 /// <summary>Who asked for a change, for the record: nothing is decided by it.</summary>
 /// <param name="User">Whom the API knows it from: the subject of a client certificate, or the user of <c>restapi.authentication</c>; empty where nobody has to

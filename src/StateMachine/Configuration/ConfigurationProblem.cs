@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>What is wrong with a configuration value; callers decide by it, never by the text.</summary>
 public enum ConfigurationProblemKind

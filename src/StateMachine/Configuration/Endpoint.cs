@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Splits <c>host:port</c> as people write it; resolves nothing.</summary>
 public static class Endpoint

@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// What permanent logical slots need: <c>wal_level</c> logical and slots of members. Asked before a change is proposed, as <see cref="UnsupportedSettings"/>.

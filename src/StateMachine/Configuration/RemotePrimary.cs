@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>The primary outside of the cluster that a standby cluster follows: the section <c>standby_cluster</c> of the dynamic configuration.</summary>
 public sealed record RemotePrimary

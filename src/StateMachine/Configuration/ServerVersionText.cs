@@ -1,6 +1,7 @@
 using System.Globalization;
+using Patroni.Raft.StateMachine.Reasons;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Versions of PostgreSQL as people write them.</summary>
 public static class ServerVersionText

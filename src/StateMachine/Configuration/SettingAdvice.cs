@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// What to do about a key that nobody knows, for people. Beside <see cref="SettingHints"/>, whose sentences are part of what every node derives from the log

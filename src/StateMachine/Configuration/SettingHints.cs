@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>The human side of validation: what was expected, and what a misspelt key probably meant.</summary>
 public static class SettingHints

@@ -1,10 +1,9 @@
 using System.Buffers;
-using System.Collections.Immutable;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>JSON to and from <see cref="SettingValue"/>; numbers keep their digits, keys their order.</summary>
 public static class SettingJson

@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Words about settings that are accepted and can have no effect, or another one than meant, for whoever wrote them.</summary>
 public static class SettingNotices

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// Reads scalars the way Patroni does (<c>parse_bool</c>, <c>parse_int</c> with units): quoted or not, 'on', 'yes',

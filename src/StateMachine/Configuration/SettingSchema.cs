@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>The type of a setting; decides which spellings are read and how an error names what was expected.</summary>
 public enum SettingType

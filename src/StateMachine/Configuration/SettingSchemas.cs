@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Short constructors, so that a schema reads as a table.</summary>
 public static class SettingSchemas

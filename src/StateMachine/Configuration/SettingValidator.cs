@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Checks a tree against a schema and collects every problem, each with its path and line.</summary>
 public sealed class SettingValidator(SettingSchema root, SettingPlaces place, ICollection<ConfigurationProblem> problems)

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// A configuration document as a tree that remembers where each value stood. YAML files, JSON requests and

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// Settings that Patroni knows, that change how the cluster replicates or what it keeps, and that are not built yet. To accept them would

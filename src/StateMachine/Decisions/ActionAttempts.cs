@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What became of the newest attempts of one kind of action.</summary>
 /// <param name="Count">Attempts in a row that came to nothing.</param>

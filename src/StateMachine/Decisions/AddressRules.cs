@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What a node does about the addresses that follow the primary.</summary>
 public enum AddressDuty

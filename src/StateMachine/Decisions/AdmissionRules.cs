@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What becomes of a node that asks to be added to the Raft group.</summary>
 public enum AdmissionVerdict

@@ -1,4 +1,7 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What becomes of the arming of the fence after a look at the instance.</summary>
 public enum ArmingChange

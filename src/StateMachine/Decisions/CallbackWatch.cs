@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What a callback is told; the first of its three arguments.</summary>
 public enum CallbackAction

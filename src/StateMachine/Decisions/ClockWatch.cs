@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Finds out by a second clock that the first may have stood still. Leases are measured with CLOCK_BOOTTIME, which counts while the machine sleeps, but not

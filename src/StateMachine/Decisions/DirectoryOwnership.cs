@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>One sign of life of a data directory's user, as it stands in the directory.</summary>
 /// <param name="BootId">This boot of the user's machine. What runs on one kernel excludes itself by locks, and is one user here.</param>

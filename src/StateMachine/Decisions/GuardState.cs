@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// What the guard of an instance knows, and when it must fence. The guard decides nothing else: it refuses orders to make the instance

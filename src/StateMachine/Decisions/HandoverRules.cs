@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>When a primary that has written its shutdown checkpoint need not be waited for any longer.</summary>
 public static class HandoverRules

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>The holder's proof that it may be writable: an own renewal that was accepted.</summary>
 /// <param name="Epoch">The leadership.</param>

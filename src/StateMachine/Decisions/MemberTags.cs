@@ -1,7 +1,11 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>The tags of a member that the cluster itself understands.</summary>
 /// <param name="FailoverPriority">0 when <c>nofailover</c> is true; else <c>failover_priority</c>, 1 by default.</param>

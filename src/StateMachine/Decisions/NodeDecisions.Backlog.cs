@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// A standby that applies late (<c>recovery_min_apply_delay</c>) has WAL of hours to apply when it is elected. A promotion ends the delay as well, but it may

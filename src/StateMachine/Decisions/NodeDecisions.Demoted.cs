@@ -1,4 +1,7 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// A demoted cluster has all WAL of its last timeline. Where an earlier promotion to that timeline was lost before it was recorded, the other site may have

@@ -1,4 +1,9 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 public static partial class NodeDecisions
 {

@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Where the WAL of a replica came from. Two nodes that are promoted at the same position write the same timeline number with the same history, and PostgreSQL

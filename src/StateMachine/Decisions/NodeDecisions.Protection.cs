@@ -1,4 +1,7 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 public static partial class NodeDecisions
 {

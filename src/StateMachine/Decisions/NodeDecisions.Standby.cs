@@ -1,4 +1,9 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// A cluster that follows a primary outside of it, and the way there. Its timelines are made elsewhere: none of the rules that take an unknown timeline for a

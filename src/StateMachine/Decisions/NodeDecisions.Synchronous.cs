@@ -1,4 +1,9 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>What synchronous replication asks of a node before it is promoted, and before it goes.</summary>
 public static partial class NodeDecisions

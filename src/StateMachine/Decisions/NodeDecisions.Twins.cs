@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Two timelines of one number: a primary was lost right after its promotion, before that was recorded, and the next one took the number again. A site that had

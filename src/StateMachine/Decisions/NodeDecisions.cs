@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>A question of a node, and what follows from it.</summary>
 /// <param name="When">When it has an answer, for the documentation.</param>

@@ -1,6 +1,11 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>Everything one decision of a node looks at. Nothing else is read while it is made.</summary>
 public sealed record NodeView
@@ -141,8 +146,8 @@ public sealed record NodeView
     public ImmutableArray<ReplicationSlot> Slots { get; init; } = [];
     /// <summary>Since when nobody uses which of them.</summary>
     public SlotWatch SlotWatch { get; init; } = SlotWatch.None;
-    /// <summary>The physical slots of those without whom no change feed of this primary goes on (<see cref="StateMachine.FeedStandbys"/>).</summary>
-    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.FeedStandbys.None;
+    /// <summary>The physical slots of those without whom no change feed of this primary goes on (<see cref="StateMachine.Slots.FeedStandbys"/>).</summary>
+    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.Slots.FeedStandbys.None;
     /// <summary>What the primary keeps of its system catalogs, as it was asked last; null when it was not.</summary>
     public CatalogHorizons? Horizons { get; init; }
     /// <summary>Which copies of logical slots can be read here, before version 17.</summary>
@@ -234,7 +239,7 @@ public sealed record PromotionMark(Epoch Epoch, TimelineId TimelineBefore);
 /// Up to which promotion the log told where a replica's WAL comes from. Written and flushed before the replica is pointed to an upstream; at the end of a
 /// clone or a rewind, as of its beginning.
 /// </summary>
-/// <param name="Epoch">Epoch of the newest recorded promotion; <see cref="StateMachine.Epoch.None"/> for a mark that cannot be read.</param>
+/// <param name="Epoch">Epoch of the newest recorded promotion; <see cref="StateMachine.Values.Epoch.None"/> for a mark that cannot be read.</param>
 /// <param name="Timeline">The timeline of that promotion: what is above it came without the log telling of it.</param>
 /// <param name="Events">Number of the newest significant event that was known then (<see cref="ClusterState.EventCount"/>): what the history told up to it
 /// needs not be told again.</param>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// How long a command that was refused waits before it may be proposed again. A decision that has not seen the newest state asks for the same once more, and

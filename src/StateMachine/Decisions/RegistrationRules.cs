@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>Why a node cannot be what its configuration says.</summary>
 /// <param name="Rule">Which rule says so.</param>

@@ -1,4 +1,7 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Watches for a replica that recovers no further over a bad record: recovery refuses it, ends the WAL receiver, and some seconds later tries the same WAL

@@ -1,6 +1,11 @@
-using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>When a node last proposed its routine commands; CLOCK_BOOTTIME milliseconds, 0 for never.</summary>
 /// <param name="RenewedAtMs">Last renewal proposed.</param>

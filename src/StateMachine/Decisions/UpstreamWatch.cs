@@ -1,4 +1,7 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// When a standby is told to try its upstream again. By itself PostgreSQL tries one that refused it every five seconds only

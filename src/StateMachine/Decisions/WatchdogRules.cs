@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Timing of the kernel's watchdog (Patroni's documentation, "Watchdog support"): it resets the machine when it was not kept alive for its

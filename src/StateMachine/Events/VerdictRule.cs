@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Events;
 
 /// <summary>The rule by which an election judged a node. No enumeration: a state may hold the rules of a later version.</summary>
 /// <param name="Id">Stable id, as it stands in the replicated state and in <c>GET /events</c>.</param>

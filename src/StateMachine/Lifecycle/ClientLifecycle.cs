@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>Whether clients wait in their poolers for a switchover.</summary>
 public enum ClientState

@@ -1,6 +1,12 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>
 /// On which conditions a command moves the cluster's lifecycle, in the order in which they refuse. A condition that speaks of a vacancy or a lease

@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>What moves the cluster's lifecycle.</summary>
 public enum ClusterTrigger

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>Whom the cluster follows outside of it.</summary>
 public enum FollowingState

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>Where a switchover or failover that an operator wants stands.</summary>
 public enum HandoverState

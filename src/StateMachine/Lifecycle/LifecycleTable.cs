@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Stateless;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>
 /// A lifecycle as one table. The Stateless machine is built from rows and guards, and decides: a guard says why not, a trigger without a row has a refusal

@@ -1,4 +1,9 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Lifecycle;
 
 /// <summary>One legal move of any lifecycle.</summary>
 /// <param name="Rule">Stable id of the rule; every event of the move carries it.</param>

@@ -1,6 +1,12 @@
 using System.Globalization;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>Every event as one English sentence without a full stop, with the numbers that it carries.</summary>
 public static class EventSentences

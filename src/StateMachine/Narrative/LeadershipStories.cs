@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>
 /// Folds the event log into one story for each change of leadership. Pure: the same events give the same stories on every node and in

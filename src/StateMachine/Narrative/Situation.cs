@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>A voter of the Raft group as whoever asks sees it.</summary>
 /// <param name="Name">Its name, or its Raft address when it has none yet.</param>

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>Answers "why is nobody leader now" and "why did it not fail over" from the replicated state, the events and the voters' health.</summary>
 public static class Situations

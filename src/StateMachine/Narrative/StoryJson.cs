@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
-using System.Text.Json;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>What an explanation says: the situation now and the stories asked for.</summary>
 /// <param name="Now">The situation; null when only a past change was asked for.</param>

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Narrative;
 
 /// <summary>Which criterion put the winner before the next best, with the numbers.</summary>
 /// <param name="Rule">Stable id.</param>

@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>What becomes of a changed configuration, dynamic or local, that a node has not taken yet.</summary>
 public enum ConfigurationStep

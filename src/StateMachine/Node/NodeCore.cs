@@ -1,6 +1,13 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>
 /// The machine of one node: whatever happens goes in, and what to do comes out, in the order in which it must be done. It reads no clock and touches

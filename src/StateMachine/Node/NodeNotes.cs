@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>What a node says of itself to operators while something is wrong with it.</summary>
 internal static class NodeNotes

@@ -1,4 +1,11 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>
 /// What a node reports of itself: the driver gives what only it knows (addresses, versions, positions), the rest follows from what the node sees and remembers.

@@ -1,6 +1,11 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>What a node remembers from one turn to the next. Nothing of it outlives the agent.</summary>
 public sealed record NodeState
@@ -53,7 +58,7 @@ public sealed record NodeState
     /// <summary>Since when nobody uses which replication slot.</summary>
     public SlotWatch Slots { get; init; } = SlotWatch.None;
     /// <summary>The standbys without which no change feed goes on (<see cref="FeedStandbys"/>).</summary>
-    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.FeedStandbys.None;
+    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.Slots.FeedStandbys.None;
     /// <summary>Which copies of logical slots can be read, before version 17.</summary>
     public FeedCopies Copies { get; init; } = FeedCopies.None;
     /// <summary>Where the consumers of permanent slots were on the last primary that was another node.</summary>

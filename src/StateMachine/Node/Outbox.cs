@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>Collects the proposals of one turn, each once, and what the node remembers of them.</summary>
 internal sealed class Outbox(ulong proposer, NodeState state, IReadOnlySet<Command> underWay)

@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>
 /// What a node promised in failsafe mode, and where it stood for election: what the one does the other must see. A driver that answers questions beside the

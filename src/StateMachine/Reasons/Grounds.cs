@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>
 /// Why something was refused or happened, as the replicated state keeps it: a stable code with its values, or the text that a node or a person put into a

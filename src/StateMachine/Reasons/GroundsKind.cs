@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>One kind of <see cref="Grounds"/>: its code for the state, its sentence for people. The types of its values are checked where it is used.</summary>
 internal abstract class GroundsKind

@@ -1,4 +1,8 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>
 /// Everything that <see cref="ClusterStateMachine.Apply"/> gives as a reason. Codes are part of the replicated state and are never

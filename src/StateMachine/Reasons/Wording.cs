@@ -1,7 +1,8 @@
 using System.Collections.Frozen;
 using System.Text;
+using Patroni.Raft.StateMachine.Apply;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>A catalogue of sentences by the codes of <see cref="Grounds"/>. <c>{0}</c> stands for the first value, <c>{*}</c> for all of them.</summary>
 /// <param name="sentences">The sentences.</param>

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>What the primary keeps of its system catalogs for this standby, and for each logical slot.</summary>
 /// <param name="Epoch">Under which leadership it was asked.</param>

@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>
 /// The standbys without which no change is given to a consumer of a logical slot (<c>synchronized_standby_slots</c>): those that could be elected now. A

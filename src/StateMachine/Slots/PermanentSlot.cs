@@ -1,7 +1,8 @@
 using System.Buffers;
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>A slot of the section <c>slots</c>: it exists on every node that may lead, and survives a failover.</summary>
 /// <param name="Name">Its name.</param>

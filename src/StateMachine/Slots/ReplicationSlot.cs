@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>One row of pg_replication_slots; temporary slots are none of them.</summary>
 /// <param name="Name">Its name.</param>

@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>
 /// Which slots a node has and what it does about each: one pure function of the replicated state and of what PostgreSQL shows. A slot keeps WAL for as long as

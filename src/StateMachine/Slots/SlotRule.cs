@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>By which rule a node does what it does about a slot; <see cref="SlotDuty.Reason"/> says it to people.</summary>
 public enum SlotRule

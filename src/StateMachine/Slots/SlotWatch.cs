@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Slots;
 
 /// <summary>Since when nobody uses which slot, as this agent saw it: PostgreSQL tells it from version 17 on only.</summary>
 public sealed record SlotWatch

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// Clients that wait in their poolers while a switchover changes the primary. Logged before the first pooler is told to hold them back, and kept until each is

@@ -1,7 +1,12 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// Everything the cluster agreed on. Immutable; produced only by <see cref="ClusterStateMachine.Apply"/>, so that the same log

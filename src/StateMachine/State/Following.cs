@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// That the cluster follows a primary outside of it, or is about to. While it does, timelines are made elsewhere: nothing of it may be writable, nobody is

@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// Where the cluster is in its lifecycle. Exactly one case holds at any log index, and each case carries only its own data;

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>A node as the cluster knows it.</summary>
 /// <param name="Name">Its name.</param>

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>What operators order of one node until they take it back, or its time is over.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<NodeMode>))]

@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Reasons;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>What became of a proposal, computed where it was applied.</summary>
 /// <param name="Code">Accepted, or the rule that refused it.</param>

@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// A restart of one member that an operator asked for at a time; kept with the member, so that it survives its agent and both leaders.

@@ -1,7 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>An open election.</summary>
 /// <param name="Id">Identity of the vacancy.</param>

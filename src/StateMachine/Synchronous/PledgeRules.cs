@@ -1,4 +1,11 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>
 /// Failover that does not wait for the lease (<c>synchronous_fast_failover</c>): when a synchronous standby finds the primary gone, and when it may follow

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>What came of an attempt to connect to the primary's host: to its agent, and when that does not take the connection, to its PostgreSQL.</summary>
 public enum ContactKind

@@ -1,4 +1,6 @@
-namespace Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>Why a standby is synchronous no more. The numbers are part of the wire format.</summary>
 public enum SyncReason

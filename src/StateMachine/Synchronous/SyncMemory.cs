@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>A standby that is connected to the primary: a row of pg_stat_replication.</summary>
 /// <param name="ApplicationName">What it calls itself; PostgreSQL compares it without regard to case.</param>

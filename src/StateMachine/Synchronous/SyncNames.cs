@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using System.Text;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>
 /// For whom PostgreSQL lets a commit wait: any <paramref name="Count"/> of the standbys. A value of <c>synchronous_standby_names</c> (PostgreSQL manual,

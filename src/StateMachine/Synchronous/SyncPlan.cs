@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>One step towards the synchronous set that is wanted.</summary>
 public abstract record SyncStep;

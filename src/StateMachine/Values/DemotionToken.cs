@@ -1,6 +1,7 @@
 using System.Globalization;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>
 /// The end of a demoted cluster: where everything that its primary acknowledged ends. Who has more WAL of that system than this has everything, so a cluster

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>What a guard did when it fenced its PostgreSQL.</summary>
 /// <param name="Epoch">The leadership under which PostgreSQL might have been writable.</param>

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>A position in the write-ahead log, in bytes; PostgreSQL's <c>pg_lsn</c>.</summary>
 /// <param name="Value">Byte position since the beginning of the WAL; 0 is PostgreSQL's InvalidXLogRecPtr.</param>

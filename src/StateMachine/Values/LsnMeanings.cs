@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>
 /// A position in the write-ahead log that means one thing. Any of them can be compared with any other and read as a plain <see cref="Lsn"/>, but none is

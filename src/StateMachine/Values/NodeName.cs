@@ -1,6 +1,7 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>The <c>name</c> of a node, unique in its cluster; compared ordinally.</summary>
 /// <param name="Value">The name as configured; never empty in a valid instance.</param>

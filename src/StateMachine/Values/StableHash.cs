@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>FNV-1a: the same number in every process, unlike <c>string.GetHashCode</c>, so that nothing in the core depends on a seed.</summary>
 public static class StableHash

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Codecs;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Values;
 
 /// <summary>A PostgreSQL timeline, from 1; 0 means unknown.</summary>
 /// <param name="Value">The timeline number.</param>

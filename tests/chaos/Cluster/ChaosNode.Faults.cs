@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using Patroni.Raft.ChaosTests.Network;
 
 namespace Patroni.Raft.ChaosTests.Cluster;
 

@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.IntegrationTests.Cluster;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.CommandLine;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Text.Json.Nodes;
 using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;

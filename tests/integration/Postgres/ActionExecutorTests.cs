@@ -4,7 +4,9 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

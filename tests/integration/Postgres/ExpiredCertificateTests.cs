@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

@@ -1,9 +1,8 @@
 using Npgsql;
 using Npgsql.Replication;
 using Npgsql.Replication.TestDecoding;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Synchronous;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

@@ -2,7 +2,7 @@ using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Slots;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

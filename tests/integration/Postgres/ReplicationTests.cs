@@ -1,12 +1,13 @@
 using System.Diagnostics;
-using Npgsql;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 using Xunit.Abstractions;
 using PhysicalReplicationConnection = Npgsql.Replication.PhysicalReplicationConnection;

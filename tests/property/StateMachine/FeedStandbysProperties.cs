@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

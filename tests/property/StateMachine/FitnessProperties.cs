@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;

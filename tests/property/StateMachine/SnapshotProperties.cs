@@ -1,5 +1,9 @@
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Numerics;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.PropertyTests.Synchronous;
 

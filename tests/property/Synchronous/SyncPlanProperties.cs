@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine;
 using Xunit;
 using Xunit.Abstractions;
 

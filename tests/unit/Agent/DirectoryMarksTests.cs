@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;

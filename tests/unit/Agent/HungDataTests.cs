@@ -4,9 +4,9 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
-using Patroni.Raft.UnitTests.Configuration;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.Tests.Shared;
+using Patroni.Raft.UnitTests.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

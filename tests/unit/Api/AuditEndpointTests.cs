@@ -1,7 +1,9 @@
 using System.Text;
 using System.Text.Json;
-using Patroni.Raft.Api;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

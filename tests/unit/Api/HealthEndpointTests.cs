@@ -1,4 +1,3 @@
-using Patroni.Raft.Agent.Node;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

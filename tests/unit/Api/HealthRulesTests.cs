@@ -1,7 +1,8 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.HealthChecks;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

@@ -1,7 +1,9 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 
 namespace Patroni.Raft.UnitTests.Api;

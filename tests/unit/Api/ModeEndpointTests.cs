@@ -1,5 +1,7 @@
 using System.Text.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

@@ -1,6 +1,8 @@
 using System.Text.Json;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

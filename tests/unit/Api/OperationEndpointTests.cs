@@ -1,5 +1,6 @@
 using System.Net.Http.Headers;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

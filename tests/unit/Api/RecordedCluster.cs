@@ -1,7 +1,8 @@
-using System.Collections.Immutable;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.StateMachine;
 
 namespace Patroni.Raft.UnitTests.Api;

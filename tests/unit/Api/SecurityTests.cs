@@ -9,7 +9,9 @@ using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Configuration;
 using Xunit;
 

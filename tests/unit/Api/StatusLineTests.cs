@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Checks;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
 

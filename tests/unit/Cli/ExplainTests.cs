@@ -3,7 +3,9 @@ using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Endpoints;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

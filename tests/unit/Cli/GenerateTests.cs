@@ -3,7 +3,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;

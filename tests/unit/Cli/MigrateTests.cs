@@ -4,7 +4,7 @@ using System.Net.Sockets;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.UnitTests.Configuration;
 using Xunit;
 

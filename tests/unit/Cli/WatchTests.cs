@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Watching;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
 

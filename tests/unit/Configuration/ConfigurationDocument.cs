@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.UnitTests.Configuration;
 

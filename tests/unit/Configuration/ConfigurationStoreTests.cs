@@ -1,5 +1,4 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.StateMachine;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

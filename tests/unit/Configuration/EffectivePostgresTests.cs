@@ -1,7 +1,7 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using Json.Schema;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.UnitTests.Cli;
 using Xunit;
 

@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

@@ -1,6 +1,6 @@
 using System.Net.Security;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

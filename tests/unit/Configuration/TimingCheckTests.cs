@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

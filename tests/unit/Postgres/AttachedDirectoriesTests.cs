@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

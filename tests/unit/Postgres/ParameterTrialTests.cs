@@ -1,6 +1,5 @@
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Processes;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,5 +1,4 @@
 using Patroni.Raft.Raft;
-using Patroni.Raft.Raft.Log;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;

@@ -1,8 +1,12 @@
 using System.Collections.Immutable;
 using System.Reflection;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
-using static Patroni.Raft.StateMachine.OutcomeCode;
+using static Patroni.Raft.StateMachine.State.OutcomeCode;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 

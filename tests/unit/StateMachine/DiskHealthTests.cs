@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

@@ -1,7 +1,13 @@
 using System.Reflection;
 using System.Text;
 using System.Text.Json;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
@@ -72,7 +78,7 @@ public sealed class GroundsTests
     [Fact]
     public void Every_sentence_says_every_value()
     {
-        FieldInfo[] kinds = [.. typeof(Grounds).Assembly.GetType("Patroni.Raft.StateMachine.Why")!.GetFields(BindingFlags.Public | BindingFlags.Static)];
+        FieldInfo[] kinds = [.. typeof(Grounds).Assembly.GetType("Patroni.Raft.StateMachine.Reasons.Why")!.GetFields(BindingFlags.Public | BindingFlags.Static)];
         Assert.Equal(Wording.English.Sentences.Count, kinds.Length);
         foreach (FieldInfo kind in kinds)
         {

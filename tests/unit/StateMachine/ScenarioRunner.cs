@@ -2,7 +2,13 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
@@ -260,6 +266,6 @@ internal sealed class ScenarioRunner
 
         public uint Number(string key, uint otherwise) => this[key] is { } text ? uint.Parse(text, CultureInfo.InvariantCulture) : otherwise;
 
-        public Lsn Lsn(string key) => this[key] is { } text ? Patroni.Raft.StateMachine.Lsn.Parse(text) : default;
+        public Lsn Lsn(string key) => this[key] is { } text ? Patroni.Raft.StateMachine.Values.Lsn.Parse(text) : default;
     }
 }

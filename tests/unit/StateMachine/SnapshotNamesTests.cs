@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json.Serialization.Metadata;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

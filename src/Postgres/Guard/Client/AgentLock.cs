@@ -1,6 +1,5 @@
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Protocol;
-using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Guard.Client;
 

@@ -1,10 +1,9 @@
 using System.Diagnostics;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Guard.Server;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Postgres.Guard.Client;
 

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Text;
 using Patroni.Raft.Postgres.Addresses;
-using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Protocol;
 

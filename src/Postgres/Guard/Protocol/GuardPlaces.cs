@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Protocol;
 

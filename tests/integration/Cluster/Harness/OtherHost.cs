@@ -1,5 +1,4 @@
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine;
 
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 

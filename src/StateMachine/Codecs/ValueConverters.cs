@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>JSON form of values that are one text each; also used for keys of maps.</summary>
 /// <typeparam name="T">The value type.</typeparam>

@@ -1,5 +1,4 @@
 using System.Net;
-using DotNext.Net.Cluster;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.Raft.Transport;

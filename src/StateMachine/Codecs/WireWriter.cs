@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>Writes little-endian fixed numbers and length-prefixed texts.</summary>
 internal readonly struct WireWriter(ArrayBufferWriter<byte> buffer)

@@ -1,9 +1,7 @@
-using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Net;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Patroni.Raft.Raft.Log;
-using Patroni.Raft.Raft.Node;
 using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Raft;

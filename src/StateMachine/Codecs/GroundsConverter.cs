@@ -1,8 +1,8 @@
-using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Reasons;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>
 /// JSON form of <see cref="Grounds"/> in the replicated state: an array of the code and its values; a text alone is one that was given, or that a version wrote

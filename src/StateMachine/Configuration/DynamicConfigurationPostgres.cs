@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>The <c>postgresql</c> section of the dynamic configuration; <c>null</c> means "not set here", so that local values can win.</summary>
 public sealed record DynamicPostgres

@@ -1,6 +1,6 @@
-using static Patroni.Raft.StateMachine.SettingSchemas;
+using static Patroni.Raft.StateMachine.Configuration.SettingSchemas;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Every key of the dynamic configuration (<c>GET /config</c>, <c>bootstrap.dcs</c>) as data.</summary>
 public static class DynamicConfigurationSchema

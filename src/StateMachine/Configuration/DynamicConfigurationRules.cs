@@ -1,8 +1,10 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Slots;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Rules that see more than one key of the dynamic configuration.</summary>
 public static partial class DynamicConfigurationRules

@@ -1,6 +1,8 @@
 using System.Text.Json;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>
 /// Snapshot form of <see cref="ClusterState"/>: a version byte and JSON. The same state gives the same bytes on every node, so that

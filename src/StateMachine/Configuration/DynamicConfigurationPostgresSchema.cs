@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
-using static Patroni.Raft.StateMachine.SettingSchemas;
+using static Patroni.Raft.StateMachine.Configuration.SettingSchemas;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>The <c>postgresql</c> section as data, for the local file and the dynamic configuration alike.</summary>
 public static class PostgresqlSchema

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>
 /// The one rule for lease timings (architecture, "Leadership of PostgreSQL is a lease", rules 2 and 8). Everything that

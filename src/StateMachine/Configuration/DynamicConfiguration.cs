@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Synchronous;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Configuration;
 
 /// <summary>Whether commits wait for standbys chosen by the cluster.</summary>
 public enum SynchronousMode

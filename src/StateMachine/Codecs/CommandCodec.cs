@@ -1,7 +1,11 @@
 using System.Buffers;
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>
 /// Binary form of log entries: version byte, tag byte, proposal id, wall clock, fields in order. Little-endian, no padding.

@@ -1,7 +1,8 @@
 using System.Buffers.Binary;
 using System.Text;
+using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>Reads what <see cref="WireWriter"/> wrote; anything short, long or impossible throws <see cref="UndecodableException"/>.</summary>
 internal ref struct WireReader(ReadOnlySpan<byte> bytes)

@@ -1,7 +1,9 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>Source-generated JSON of the replicated state and its events (snapshots, <c>GET /events</c>).</summary>
 [JsonSourceGenerationOptions(

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.StateMachine;
+namespace Patroni.Raft.StateMachine.Codecs;
 
 /// <summary>Bytes in the log or a snapshot that this program cannot read. The node stops; it never skips an entry.</summary>
 public sealed class UndecodableException : Exception
