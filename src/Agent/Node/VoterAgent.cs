@@ -22,6 +22,7 @@ public abstract partial class VoterAgent
     private readonly RaftOperations operations;
     private readonly ILogger logger;
     private readonly TurnLoop loop;
+    private volatile bool isEnding;
 
     private protected VoterAgent(Voter voter, ILogger logger)
     {
@@ -38,8 +39,8 @@ public abstract partial class VoterAgent
     /// <summary>The certificates that this node shows.</summary>
     public CertificateWatch Certificates => Voter.Certificates;
 
-    /// <summary>Since when no turn of the HA loop got through, CLOCK_BOOTTIME milliseconds; null after one that did.</summary>
-    public long? StuckSinceMs => loop.StuckSinceMs;
+    /// <summary>Since when no turn of the HA loop got through, CLOCK_BOOTTIME milliseconds; null after one that did, and while the agent ends.</summary>
+    public long? StuckSinceMs => isEnding ? null : loop.StuckSinceMs;
 
     /// <inheritdoc cref="INode.Committed"/>
     public event Action<TimeSpan>? Committed
@@ -105,6 +106,7 @@ public abstract partial class VoterAgent
     {
         Task catchingUp = CatchUpAsync(), turning = loop.RunAsync(driver, Voter.Ending);
         Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
+        isEnding = true;
         if (first == ended) return (await ended, work);
         LogBroken(first.Exception?.InnerException?.Message ?? "the HA loop or the observation of PostgreSQL ended");
         return (null, work);

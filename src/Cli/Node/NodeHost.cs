@@ -59,19 +59,22 @@ public static class NodeHost
             var cluster = new ReplicatedCluster();
             var stray = new StrayWatch(node, GuardCommand.ThisProgram(), loggers);
             RaftNode raft = await stray.WhileAsync(() => TakePartAsync(configuration, options, cluster, loggers, manager, signals.Stop));
+            bool isStuck = false;
             try
             {
                 await using var hook = new EventHook(configuration, cluster, loggers.CreateLogger<EventHook>());
-                int code = node.IsWitness
+                int? code = node.IsWitness
                     ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager)
                     : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager);
+                isStuck = code is null;
                 manager.Stopping();
                 if (raft.Begun.IsFaulted) await raft.Begun;
-                return code;
+                return code ?? 1;
             }
             finally
             {
-                await EndAsync(raft);
+                // An agent that still runs would take the end of the log for a failure, and begin a fence that the end of the process cuts short.
+                if (!isStuck) await EndAsync(raft);
             }
         }
         catch (RaftStartException error)
@@ -125,7 +128,8 @@ public static class NodeHost
     /// Only a turn of the HA loop stops PostgreSQL. An agent that is told to end and takes none, because the data directory hangs, ends as a killed one does:
     /// PostgreSQL is left to the guard.
     /// </summary>
-    private static async Task<int> RunDataAsync(
+    /// <returns>The exit code; null for an agent that was given up, and still runs.</returns>
+    private static async Task<int?> RunDataAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
         ServiceManager manager)
     {
@@ -138,7 +142,7 @@ public static class NodeHost
             long? stuckSinceMs = made.IsCompletedSuccessfully ? made.Result.StuckSinceMs : askedMs;
             if (stuckSinceMs is not { } sinceMs || BootClock.NowMs - Math.Max(sinceMs, askedMs) < VoterAgent.LongestStuckMs) continue;
             NodeLogging.EndsStuck(loggers.CreateLogger<NodeAgent>(), VoterAgent.LongestStuckMs / 1000);
-            return 1;
+            return null;
         }
         return await running;
     }

@@ -30,4 +30,25 @@ public sealed class HungStartTests
             Assert.Equal(1, await hung.AgentExitAsync());
         });
     }
+
+    [Fact]
+    public async Task An_agent_that_ends_without_a_turn_leaves_a_primary_alone_whose_lease_still_runs()
+    {
+        await using var cluster = new TestCluster(ClusterOptions.Calm with { Ttl = 90 });
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            TestNode primary = await cluster.PrimaryAsync();
+            int postmaster = primary.PostmasterId();
+            primary.KillAgent();
+            await primary.AgentExitAsync();
+            using var file = new HungFile(Path.Combine(primary.DataDirectory, "patroni.raft.following"));
+            primary.Start();
+            await Wait.UntilAsync("its API to answer", async () => (await primary.GetAsync("/patroni")).Status != 0);
+
+            primary.SignalAgent(ProcessControl.SigTerm);
+            Assert.Equal(1, await primary.AgentExitAsync());
+            Assert.Equal((postmaster, false), (primary.PostmasterId(), await primary.SqlAsync<bool>("SELECT pg_is_in_recovery()")));
+        });
+    }
 }
