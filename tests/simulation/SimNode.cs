@@ -106,8 +106,7 @@ internal sealed class SimNode : SimHost
         marks.Forget();
         Promises.Restore();
         Core = new(Name, Proposer, Guard.Lease is { } left ? NodeState.Empty.Restore(left) : NodeState.Empty);
-        // Something of ours ran under that lease; until it is seen to be a standby or gone it counts as writable.
-        if (Guard.Lease is not null) Arm(true);
+        if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
         Log.Recover();
         world.Trace.Add(world.Now, Name.Value, $"agent starts at entry {Log.Applied}");
         Wake();
@@ -342,8 +341,7 @@ internal sealed class SimNode : SimHost
         }
         if (LastDecision?.Rule == NodeRule.All["restart.scheduled"]) world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
         Carry(Broken.Begin(output));
-        if ((action is RestartAction && Request == NodeRequest.Restart) || (action is RemoveDataAction or CloneAction && Request == NodeRequest.Reinitialize))
-            Request = NodeRequest.None;
+        if (action.Fulfils(Request)) Request = NodeRequest.None;
         executor.Begin(action, context);
     }
 

@@ -52,8 +52,7 @@ internal sealed partial class Fencing : IDisposable
         if (guard.Inherit(leaseFile.Read()) is not { } left) return null;
         watch.SetLease(left);
         guard.Tell(left, wait: false);
-        // Something of ours ran under that lease; until it is seen to be a standby or gone it counts as writable.
-        Arm(true);
+        if (Arming.BeginsArmed(left)) Arm(true);
         return left;
     }
 

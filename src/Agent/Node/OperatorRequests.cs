@@ -63,7 +63,7 @@ internal sealed class OperatorRequests
             pending.AsPrimary = begun.AsPrimaryUnder is not null;
             pending.Begun = true;
         }
-        if (action is RemoveDataAction or CloneAction) cloneWanted = false;
+        if (action.Fulfils(NodeRequest.Reinitialize)) cloneWanted = false;
     }
 
     /// <summary>An action ended.</summary>

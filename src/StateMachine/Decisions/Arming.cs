@@ -58,6 +58,10 @@ public readonly record struct ArmingView
 /// </summary>
 public static class Arming
 {
+    /// <summary>Whether an agent begins armed. Something ran under a lease that it finds; until that is seen to be a standby or gone it may write.</summary>
+    /// <param name="left">The lease that an earlier life of the agent left on this boot; null for none.</param>
+    public static bool BeginsArmed(HeldLease? left) => left is not null;
+
     /// <summary>Whether a fence disarms without another look. An action that was begun before it may start PostgreSQL after it.</summary>
     /// <param name="isNothingLeft">Whether no process of the instance is left.</param>
     /// <param name="running">The action that runs; null for none.</param>

@@ -124,6 +124,10 @@ public enum ActionKind
 /// <summary>A long action.</summary>
 public abstract record NodeAction
 {
+    /// <summary>Whether an operator's request is no longer asked for once this has begun.</summary>
+    public bool Fulfils(NodeRequest request) =>
+        (request, this) is (NodeRequest.Restart, RestartAction) or (NodeRequest.Reinitialize, RemoveDataAction or CloneAction);
+
     /// <summary>Its kind.</summary>
     public abstract ActionKind Kind { get; }
     /// <summary>Whether it may make the instance writable, so that the fence must be armed before it.</summary>
