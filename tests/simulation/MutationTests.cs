@@ -59,7 +59,7 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.PledgeTooFew, Plot.Pledges, ["f"]),
         (Mutation.SetChangedAfterPledge, Plot.Pledges, ["f"]),
         (Mutation.SilencedPrimaryOffered, Plot.Pledges, ["a"]),
-        (Mutation.FormerLeaseIgnored, Plot.Pledges, ["u"]),
+        (Mutation.FormerLeaseIgnored, Plot.Pledges, ["w"]),
         (Mutation.RemoteTimelineDoubted, Plot.SecondSite, ["o"]),
         (Mutation.StandbyLeaderPromoted, Plot.SecondSite, ["n"]),
         (Mutation.TokenNotAwaited, Plot.SecondSite, ["p"]),

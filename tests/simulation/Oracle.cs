@@ -11,7 +11,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Simulation;
 
 /// <summary>
-/// Knows true time and every process, which no node does, and checks the invariants (a) to (j) of the architecture page at every step.
+/// Knows true time and every process, which no node does, and checks the invariants of the README beside it at every step.
 /// Shares no logic with the code under test.
 /// </summary>
 internal sealed class Oracle(World world)
@@ -53,7 +53,7 @@ internal sealed class Oracle(World world)
         }
     }
 
-    /// <summary>(u): the addresses that follow the primary are up at one node at most, also where an election did not wait for the lease.</summary>
+    /// <summary>(w): the addresses that follow the primary are up at one node at most, also where an election did not wait for the lease.</summary>
     public void CheckAddresses()
     {
         SimNode? holder = null;
@@ -62,7 +62,7 @@ internal sealed class Oracle(World world)
             if (!node.HasPostgres || !node.Guard.HasAddresses) continue;
             if (node.HostIsFrozen || node.JustThawed || node.IsHeldBack || node.Hypervisor.IsClockUnset) continue;
             if (holder is not null)
-                throw new InvariantViolation("u", $"{holder.Name} ({holder.Guard.Lease}) and {node.Name} ({node.Guard.Lease}) both have the addresses");
+                throw new InvariantViolation("w", $"{holder.Name} ({holder.Guard.Lease}) and {node.Name} ({node.Guard.Lease}) both have the addresses");
             holder = node;
         }
     }

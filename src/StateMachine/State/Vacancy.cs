@@ -13,7 +13,7 @@ namespace Patroni.Raft.StateMachine.State;
 /// <param name="FormerHolder">Who led before, and whose answer is therefore not waited for; nobody after adoption.</param>
 /// <param name="Candidate">The only node that may win until the first fruitless close; nobody when the election is open to all.</param>
 /// <param name="RequiredLsn">Shutdown checkpoint of the former primary, which a named candidate must have reached.</param>
-/// <param name="LastLeaderLsn">Last known write position of the former primary, for the lag limit.</param>
+/// <param name="LastLeaderLsn">How far the cluster's WAL was known to go when leadership ended, for the lag limit.</param>
 /// <param name="Stands">Who stood, by name.</param>
 /// <param name="Declines">Who declined, by name.</param>
 /// <param name="Barred">Nodes whose promotion or start failed in this series of vacancies; they win only when nobody else can.</param>

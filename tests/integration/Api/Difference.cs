@@ -34,6 +34,7 @@ internal sealed record Difference(string Id, Regex? Recordings = null, Regex? Fi
         new("scheduled-checks"),
         new("candidate-reasons"),
         new("lossy-failover"),
+        new("old-timeline"),
         new("one-request"),
         new("invalid-config"),
         new("config-order"),

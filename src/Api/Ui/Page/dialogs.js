@@ -107,7 +107,7 @@ function failover() {
   const accepts = el('input', { type: 'checkbox', name: 'loss' });
   const loss = el('p', { hidden: true }, el('label', null, accepts, ' It is outside of the synchronous set. Promote it although commits may be lost that were acknowledged.'));
   const choice = el('div', { change: () => { loss.hidden = !mayLackCommits(chosen()); accepts.checked = false; } }, candidates(null, 'any'));
-  openDialog('Failover', el('p', null, 'Nobody leads. The member that you choose is promoted as it is: what it is behind, and what the old primary wrote after its last report, is lost.'), choice, loss,
+  openDialog('Failover', el('p', null, 'Nobody leads. The member that you choose is promoted as it is: what it is behind, and what the old primary wrote after its last report, is lost. One that missed the last promotion is refused.'), choice, loss,
     confirmation(seen.cluster.scope, 'Promote it', reason => chosen() ? ask('failover', { method: 'POST', reason, body: { candidate: chosen(), ...(accepts.checked && { accept_data_loss: true }) }, patience: 90000 })
       : { status: 400, text: 'Choose a member first.' }));
 }
