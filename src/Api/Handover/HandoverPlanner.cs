@@ -118,7 +118,9 @@ internal static class HandoverPlanner
         if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
-        return (Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? Fitness.OffLineage(state, member.Report.Timeline, null)) switch
+        // By its stand only: a standby that still replays reports the timeline it has come to, and may hold a later one.
+        var offLineage = state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand ? Fitness.OffLineage(state, stand.Timeline, stand.History) : null;
+        return (Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? offLineage) switch
         {
             null => null,
             var (rule, reason) when rule == VerdictRule.NotSynchronous => $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same",

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -93,6 +94,9 @@ public sealed class HandoverEndpointTests
 
         var told = JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!["takeover"]!.AsArray();
         Assert.False((bool)told.Single(static one => (string?)one!["name"] == "node2")!["fit"]!);
+        // Until it stands it may be replaying its way to the promotion.
+        Assert.IsType<HandoverPlan.Accepted>(HandoverPlanner.Plan(api.Node.Cluster.State, new(null, RecordedCluster.Name(2), null), true, default));
+        api.Node.Do(api.Node.Cluster.Stand("node2", RecordedCluster.Position.Value, incarnation: RecordedCluster.Data(2)));
         (int status, string text) = await api.SendAsync("POST", "/failover", """{"candidate":"node2"}""");
         Assert.Equal(412, status);
         Assert.Contains("timeline 1", text);
