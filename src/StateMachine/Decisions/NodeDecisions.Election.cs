@@ -78,7 +78,7 @@ public static partial class NodeDecisions
     /// The end of a standby's WAL. One that applies late would have to apply everything to know it, and where it is the only member it competes with nobody.
     /// </summary>
     private static Lsn<ProvenEnd> EndToStandWith(ClusterState state, StandbyServer server) =>
-        server.EndOfWal.IsValid || !AppliesLate(state) ? server.EndOfWal : new(server.ReplayLsn.Value);
+        server.EndOfWal.IsValid || !AppliesLate(state) ? server.EndOfWal : ((Lsn)server.ReplayLsn).As<ProvenEnd>();
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>

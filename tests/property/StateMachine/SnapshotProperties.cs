@@ -96,7 +96,7 @@ public sealed class SnapshotProperties
             return turn % 3 == 0
                 ? new CloseElection(vacancy.Id)
                 : new StandForElection(vacancy.Id, stander, state.Members[stander].Report.Incarnation, state.LatestPromotion!.Timeline,
-                    (Lsn.Max(vacancy.LastLeaderLsn, new(1))).As<ProvenEnd>(), default, 1, [.. history]);
+                    Lsn.Max(vacancy.LastLeaderLsn, new(1)).As<ProvenEnd>(), default, 1, [.. history]);
         }
         LeaderLease lease = state.Lease!;
         if (!lease.OwnRenewal) return new RenewLeader(lease.Epoch, lease.Holder, 10_000, false, default, []);
