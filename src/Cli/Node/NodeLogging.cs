@@ -58,7 +58,8 @@ internal sealed partial class NodeLogging : ILoggerProvider
 
     [LoggerMessage(Level = LogLevel.Critical,
         Message = "The agent was told to end, and its HA loop has stood still for {Seconds} s since: it ends without having stopped PostgreSQL. "
-            + "Look for a disk that hangs here, and for errors above")]
+            + "A replica goes on; a primary is stopped by its guard when its lease ends. "
+            + "Look for a disk that hangs here, and for errors above; then start the agent again")]
     public static partial void EndsStuck(ILogger logger, long seconds);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Note: {Notice}")]
