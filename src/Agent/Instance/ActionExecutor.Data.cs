@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
@@ -37,13 +38,25 @@ public sealed partial class ActionExecutor
         progress($"cloning from {source}");
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
         if (AddressOf(context.State, source) is not { } address) return new($"the address of {source} is not known");
-        if (action.OverData && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
+        if (action.OverData is not null && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
         CloneResult result = await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(
-            new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData ? "it is cloned anew" : null,
+            new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData,
                 context.State.SystemIdentifier, action.BaseBackupOnly)
             { Mark = action.Mark },
             done => progress(done.Percent is { } percent ? $"cloning from {source}: {percent} %" : $"cloning from {source}"), cancellation);
         return OutcomeOf(result);
+    }
+
+    /// <summary>The marks say where the WAL came from, which a revert does not change, so they move to the new incarnation.</summary>
+    private ActionOutcome RenewIncarnation(ActionContext context)
+    {
+        string directory = instance.Settings.DataDir;
+        FollowMark? followed = FollowMarkFile.Read(directory, self, context.Incarnation);
+        PromotionMarkFileState promoted = PromotionMarkFile.Read(directory, self, context.Incarnation);
+        Incarnation renewed = DataIncarnation.Draw(directory, self);
+        if (promoted is PromotionMarkFileState.Own own) (own.Mark with { Incarnation = renewed }).Write(directory);
+        Note(followed, context with { Incarnation = renewed });
+        return ActionOutcome.Ok;
     }
 
     /// <summary>The first member of a standby cluster: its data are the remote primary's, or come from a backup of it.</summary>
@@ -66,13 +79,13 @@ public sealed partial class ActionExecutor
         return OutcomeOf(result);
     }
 
-    private async Task<ActionOutcome> RestoreAsync(ActionContext context, CancellationToken cancellation)
+    private async Task<ActionOutcome> RestoreAsync(RestoreAction action, ActionContext context, CancellationToken cancellation)
     {
         progress("restoring from a backup");
         return instance.Controller.VerifyStopped() is not { } proof
             ? new("processes of the instance are left")
             : OutcomeOf(
-                await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(new(null, proof, null, context.State.SystemIdentifier),
+                await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(new(null, proof, action.OverData, context.State.SystemIdentifier),
                     cancellation: cancellation));
     }
 
@@ -124,19 +137,24 @@ public sealed partial class ActionExecutor
     {
         return action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing
             ? new(missing)
-            : RemoveData(action.KeepCopy);
+            : RemoveData(action);
     }
 
-    private ActionOutcome RemoveData(bool keepCopy)
+    private ActionOutcome RemoveData(RemoveDataAction action)
     {
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
-        if (keepCopy)
+        if (action.Permit.Treatment == DataTreatment.SetAside)
+        {
+            LogKept(KeptDirectories.SetAside(instance.Settings, proof, action.Permit), action.Permit.Reason);
+            return ActionOutcome.Ok;
+        }
+        if (action.KeepCopy)
         {
             (string? movedTo, string? error) = DataDirectory.MoveAway(instance.Settings, proof);
             if (movedTo is not null) LogMoved(movedTo);
             return new(error);
         }
-        DataDirectory.Wipe(instance.Settings, proof, "it is cloned anew");
+        DataDirectory.Wipe(instance.Settings, proof, action.Permit);
         return ActionOutcome.Ok;
     }
 
@@ -168,4 +186,7 @@ public sealed partial class ActionExecutor
             foreach (SlotFile slot in copied) SlotDirectories.Remove(instance.Settings, again, slot.Name);
         return start;
     }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The data directory is kept as {Path}, because {Reason}. Remove it when you no longer need it")]
+    private partial void LogKept(string path, string reason);
 }

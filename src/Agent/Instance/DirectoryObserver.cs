@@ -16,7 +16,7 @@ namespace Patroni.Raft.Agent.Instance;
 internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, OwnerKeeper owner)
 {
     private const int HistoryEntries = 32;
-    private const long UnusableIntervalMs = 1000;
+    private const long StoppedIntervalMs = 1000;
     private volatile ManagedMark wantedMark;
     private string markedGroup = "";
     private bool isForgotten;
@@ -27,6 +27,9 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     private DateTime attachedAt;
     private (Postmaster Postmaster, PresentData Data, ControlData? Control)? inUse;
     private (TimelineId Timeline, ImmutableArray<TimelineFork> Forks, ImmutableArray<SwitchNote> Notes) history = (default, [], []);
+
+    /// <summary>Whether an action of the agent may be changing the directory.</summary>
+    internal Func<bool> IsActionRunning { get; set; } = static () => false;
 
     /// <summary>What it holds; null before the first look.</summary>
     internal DataView? Data { get; private set; }
@@ -91,6 +94,8 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
             }
         }
         if (Data is PresentData data) inUse = (postmaster, data, Control);
+        // The server changes the files, so the first look after its end must read them again.
+        inspectedAt = (-1, -1);
     }
 
     /// <summary>A server runs in it that does not say more.</summary>
@@ -106,14 +111,16 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         {
             // Where nothing is streamed any more it is decided what may be followed next, by all that arrived until then.
             bool detached = status is { InRecovery: true, Receiver: not { IsStreaming: true } };
+            TimelineId newest = detached ? DataDirectory.NewestWal(instance.Settings.DataDir) : data.NewestWal;
             Data = data with
             {
+                WalEnd = WalEndOf(data, status, detached, newest),
                 IsStandby = status.InRecovery,
                 ShutDownCleanly = false,
                 IsUnused = false,
                 NeverConsistent = false,
                 SystemIdentifier = status.SystemIdentifier,
-                NewestWal = detached ? DataDirectory.NewestWal(instance.Settings.DataDir) : data.NewestWal,
+                NewestWal = newest,
             };
         }
         // Tablespaces come and go while PostgreSQL runs.
@@ -121,6 +128,20 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         if (changed == attachedAt) return;
         attachedAt = changed;
         AttachedDirectories.Learn(instance.Settings, status.SystemIdentifier, status.MajorVersion);
+    }
+
+    /// <summary>The WAL files of the directory; null when its control data are not known.</summary>
+    internal WalFiles? Wal => Control is { } control ? new(instance.Settings.DataDir, control) : null;
+
+    /// <summary>A standby forgets how far it has received when it restarts, so what is known already and the files count too.</summary>
+    private WalPosition? WalEndOf(PresentData data, InstanceStatus status, bool isDetached, TimelineId newest)
+    {
+        if (!status.InRecovery) return new(status.Timeline, status.FlushLsn);
+        Lsn reached = Lsn.Reached(status.ReceiveLsn, status.ReplayLsn);
+        Lsn? stored = isDetached ? Wal?.EndAfter(reached) : data.WalEnd?.Lsn;
+        if (stored is null) return null;
+        WalPosition now = new(newest > status.Timeline ? newest : status.Timeline, Lsn.Max(reached, stored.Value));
+        return data.WalEnd is { } known && now.IsBefore(known) ? known : now;
     }
 
     /// <summary>Marks it as managed, or takes the mark away, as is wanted.</summary>
@@ -177,8 +198,8 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
 
     private async Task InspectAsync(long actionNumber, CancellationToken cancellation)
     {
-        // What makes a directory unusable is put right from outside, which nothing here notices: it is looked at again.
-        bool again = Data is UnusableData && BootClock.NowMs - inspectedAtMs >= UnusableIntervalMs;
+        // Operators repair, restore and mount directories while nothing runs in them, and nothing tells the agent.
+        bool again = (Data is UnusableData || !IsActionRunning()) && BootClock.NowMs - inspectedAtMs >= StoppedIntervalMs;
         if (Data is not null && inspectedAt == (actionNumber, exits) && !again) return;
         inspectedAtMs = BootClock.NowMs;
         (long, long) at = (actionNumber, exits);
@@ -197,6 +218,7 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     private async Task<DataView> ReadDataAsync(CancellationToken cancellation)
     {
         DirectoryState state = await DataDirectory.InspectAsync(instance.Settings, cancellation);
+        history = (default, [], []);
         Control = (state as DirectoryState.Valid)?.Control;
         LookAtMark(instance.Settings.DataDir);
         return state switch
@@ -226,13 +248,15 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         string directory = instance.Settings.DataDir;
         TimelineId timeline = control.MinRecoveryEndTimeline > control.CheckpointTimeline ? control.MinRecoveryEndTimeline : control.CheckpointTimeline;
         Incarnation incarnation = DataIncarnation.ReadOrDraw(directory, self);
+        TimelineId newest = DataDirectory.NewestWal(directory);
+        Lsn position = Lsn.Max(control.CheckpointLocation, control.MinRecoveryEnd);
         return new(incarnation, control.SystemIdentifier, timeline,
-            SignalFiles.HasStandby(directory) || control.WasInRecovery, control.IsCleanShutdown,
-            Lsn.Max(control.CheckpointLocation, control.MinRecoveryEnd))
+            SignalFiles.HasStandby(directory) || control.WasInRecovery, control.IsCleanShutdown, position)
         {
+            WalEnd = new WalFiles(directory, control).EndAfter(position) is { } end ? new(newest > timeline ? newest : timeline, end) : null,
             History = History(timeline),
             IsUnused = UnusedData.IsUnused(directory, control, self, incarnation),
-            NewestWal = DataDirectory.NewestWal(directory),
+            NewestWal = newest,
             NeverConsistent = DataDirectory.WasNeverStarted(directory),
             IsBackup = DataDirectory.IsRestoredBackup(directory),
         };

@@ -114,6 +114,13 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     [LoggerMessage(Level = LogLevel.Error, Message = "PostgreSQL could not be looked at, and is looked at again: {Reason}")]
     private static partial void LogFailedLook(ILogger logger, string reason);
 
+    /// <summary>Says whether an action runs. The data directory is not inspected again until the action has ended.</summary>
+    public Func<bool> IsActionRunning
+    {
+        get => directory.IsActionRunning;
+        set => directory.IsActionRunning = value;
+    }
+
     /// <summary>One look.</summary>
     public async Task<Observation> LookAsync(long actionNumber, CancellationToken cancellation)
     {
@@ -238,6 +245,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 LowLimits = status.ReplayPaused ? await ReadLowLimitsAsync(status, cancellation) : "",
                 AppliesLate = status.AppliesLate,
                 Refused = Refused(status),
+                NextRecordEnd = Refused(status) is { } received ? directory.Wal?.EndOfNextRecord(status.ReplayLsn!.Value, received) : null,
                 MissingSegment = WhyNotStreaming(status).MissingSegment,
                 SlotProblem = WhyNotStreaming(status).SlotProblem,
             }

@@ -1,8 +1,10 @@
+using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -110,9 +112,21 @@ internal sealed partial class ConfigurationKeeper
         string written = voter.Configuration.Current.Bootstrap.DynamicJson;
         if (state.SystemIdentifier != 0 || seen.Data is not PresentData) return (written, null);
         (string? cached, ConfigurationProblem? problem) = DynamicConfigurationCache.Read(instance.Settings.DataDir);
+        if (cached is not null && seen.Server is ServerStopped) cached = WithRemotePrimary(cached, written);
         return (cached is null ? written : DynamicConfiguration.Patch(cached, """{"pause": null}""") ?? cached, problem is null ? null
             : $"the data bring a dynamic configuration that cannot be used: {problem}; correct it, or remove {DynamicConfigurationCache.FileName} from the "
                 + $"data directory to begin with bootstrap.dcs");
+    }
+
+    /// <summary>
+    /// Data that last ran in another scope bring that cluster's configuration. If this scope is to be a standby cluster, they must not start as a primary.
+    /// </summary>
+    private string WithRemotePrimary(string cached, string written)
+    {
+        using JsonDocument bootstrap = JsonDocument.Parse(written);
+        if (!bootstrap.RootElement.TryGetProperty("standby_cluster", out JsonElement remote) || DynamicConfiguration.ReadAccepted(cached).IsStandbyCluster
+            || !DataDirectory.RanInAnotherScope(instance.Settings)) return cached;
+        return DynamicConfiguration.Patch(cached, $$"""{"standby_cluster":{{remote.GetRawText()}}}""") ?? cached;
     }
 
     /// <summary>

@@ -39,6 +39,7 @@ internal sealed class NodeParts : IAsyncDisposable
         // It may have fenced.
         Guard.Changed += LookAgain;
         Actions = new(voter.Mailbox, Looks.Observer, voter.Ending);
+        Looks.Observer.IsActionRunning = () => Actions.Running is not null;
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
             loggers.CreateLogger<ActionExecutor>())
         {

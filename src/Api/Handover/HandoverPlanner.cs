@@ -119,12 +119,12 @@ internal static class HandoverPlanner
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
         // By its stand only: a standby that still replays reports the timeline it has come to, and may hold a later one.
-        var offLineage = state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand ? Fitness.OffLineage(state, stand.Timeline, stand.History) : null;
-        return (Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? offLineage) switch
-        {
-            null => null,
-            var (rule, reason) when rule == VerdictRule.NotSynchronous => $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same",
-            var (_, reason) => reason.ToString(),
-        };
+        var offLineage = state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
+            ? Fitness.OffLineage(state, stand.Timeline, stand.History) ?? Lineages.Unexplained(asked, stand)
+            : null;
+        if ((Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? offLineage) is not (_, var reason)) return null;
+        return !acceptsDataLoss && Limitation(state, member, switchover, acceptsDataLoss: true) is null
+            ? $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same"
+            : reason.ToString();
     }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;
@@ -110,6 +111,11 @@ public static class DataDirectory
             ? "pg_rewind was interrupted, perhaps at its end: its control file says that it is in recovery" : null;
     }
 
+    /// <summary>Whether the last start had another <c>cluster_name</c> on its command line, where this agent and Patroni both put the scope.</summary>
+    public static bool RanInAnotherScope(PostgresSettings settings) =>
+        DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "postmaster.opts")) is { } options && options.Contains("cluster_name=", StringComparison.Ordinal)
+        && !options.Contains($"cluster_name={settings.Scope}\"", StringComparison.Ordinal);
+
     /// <summary>Runs pg_controldata; null with the reason when that fails.</summary>
     public static async Task<(ControlData? Control, string? Error)> ReadControlDataAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {
@@ -176,9 +182,24 @@ public static class DataDirectory
     /// </summary>
     /// <param name="settings">Whose.</param>
     /// <param name="proof">That nothing of the instance runs.</param>
-    /// <param name="reason">Why the data may go; kept in the mark.</param>
+    /// <param name="permit">The permission to remove the data.</param>
     /// <exception cref="IOException">A directory outside holds what is not provably this node's; the data directory was not touched.</exception>
-    public static void Wipe(PostgresSettings settings, VerifiedStopped proof, string reason)
+    public static void Wipe(PostgresSettings settings, VerifiedStopped proof, DataPermit permit)
+    {
+        permit.Require(DataTreatment.Remove, DataIncarnation.Read(settings.DataDir, settings.Name));
+        Empty(settings, proof, permit.Reason);
+    }
+
+    /// <summary>Prepares an empty directory for a clone, or removes what the running clone itself has written.</summary>
+    /// <exception cref="IOException">The directory holds something else.</exception>
+    internal static void ClearForClone(PostgresSettings settings, VerifiedStopped proof)
+    {
+        if (Look(settings.DataDir) is null && DirectoryWork.Find(settings.StateDirectory, settings.DataDir) is not { Kind: DirectoryWorkKind.Clone })
+            throw new IOException($"{settings.DataDir} is not empty and is kept: it holds files that the clone has not written");
+        Empty(settings, proof, "the clone failed");
+    }
+
+    private static void Empty(PostgresSettings settings, VerifiedStopped proof, string reason)
     {
         proof.Require(settings.DataDir);
         if (!Directory.Exists(settings.DataDir) || !Directory.EnumerateFileSystemEntries(settings.DataDir).Any())

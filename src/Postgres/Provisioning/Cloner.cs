@@ -22,11 +22,11 @@ public sealed record CloneSource(NodeName Node, PostgresAddress Address, string?
 /// <summary>An order to clone.</summary>
 /// <param name="Source">Null when there is no running member: only methods with no_leader work.</param>
 /// <param name="Proof">That no process of our instance runs.</param>
-/// <param name="ReplaceReason">Why existing content may be wiped; null refuses to touch a non-empty directory that is not half done.</param>
+/// <param name="Permit">The permission to replace what is in the directory; null when the directory must be empty.</param>
 /// <param name="ExpectedSystemIdentifier">A clone with another one is refused; null does not look.</param>
 /// <param name="BaseBackupOnly">Use pg_basebackup whatever create_replica_methods says (reinitialize from the leader).</param>
 public sealed record CloneRequest(
-    CloneSource? Source, VerifiedStopped Proof, string? ReplaceReason = null, ulong? ExpectedSystemIdentifier = null, bool BaseBackupOnly = false)
+    CloneSource? Source, VerifiedStopped Proof, DataPermit? Permit = null, ulong? ExpectedSystemIdentifier = null, bool BaseBackupOnly = false)
 {
     /// <summary>The newest promotion that was recorded when the clone began; null when nobody keeps a record.</summary>
     public FollowMark? Mark { get; init; }
@@ -59,10 +59,11 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
     {
         request.Proof.Require(settings.DataDir);
         DirectoryState state = await DataDirectory.InspectAsync(settings, cancellation);
-        bool replaceable = state is DirectoryState.Missing or DirectoryState.Empty or DirectoryState.HalfDone;
+        bool holdsData = state is not (DirectoryState.Missing or DirectoryState.Empty);
         if (state is DirectoryState.NotWritable blocked) return new CloneResult.Refused($"cannot clone: {blocked.Reason}");
-        if (!replaceable && request.ReplaceReason is null)
+        if (holdsData && request.Permit is null)
             return new CloneResult.Refused($"cannot clone: {settings.DataDir} is not empty ({state}), and there is no reason to replace it");
+        if (holdsData) request.Permit!.Require(DataTreatment.Remove, DataIncarnation.Read(settings.DataDir, settings.Name));
         List<string> failures = [];
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try
@@ -70,7 +71,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             if (request.Source is { } source) PassFile.Write(passFile, [new(source.Address, settings.Replication)]);
             foreach (ReplicaMethod method in Methods(request))
             {
-                if (!method.KeepData) DataDirectory.Wipe(settings, request.Proof, request.ReplaceReason ?? $"unfinished: {state}");
+                if (!method.KeepData && holdsData) DataDirectory.Wipe(settings, request.Proof, request.Permit!);
+                else if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
+                holdsData = false;
                 Directory.CreateDirectory(settings.DataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
                 if (method.IsBaseBackup) await ClaimAttachedAsync(method, request.Source!, cancellation);
                 DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir,
@@ -88,7 +91,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 }
                 LogMethodFailed(method.Name, failure);
                 failures.Add($"{method.Name}: {failure}");
-                if (!method.KeepData) DataDirectory.Wipe(settings, request.Proof, "the clone failed");
+                if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
             }
         }
         catch (OperationCanceledException)

@@ -43,8 +43,10 @@ public static partial class ClusterStateMachine
     {
         if (context.Ask(ClusterTrigger.Stand) is { } refusal) return refusal;
         Vacancy vacancy = context.State.Vacancy!;
-        var stand = new Stand(context.Id, c.Node, c.Incarnation, c.Timeline, c.EndOfWal, c.ReplayLsn, c.FailoverPriority, c.History, context.Index);
+        var stand = new Stand(context.Id, c.Node, c.Incarnation, c.Timeline, c.EndOfWal, c.ReplayLsn, c.FailoverPriority, c.History, context.Index)
+        { Continuity = c.Continuity };
         string rule = Answer(context, ClusterTrigger.Stand, vacancy, c.Node, stand, null);
+        if (Lineages.Unexplained(context.State, stand) is not null) ChangeMember(context, c.Node, member => member with { PromotedByHand = c.Incarnation });
         context.Record(rule, new NodeStood(vacancy.Id, c.Node, c.Timeline, c.EndOfWal, c.FailoverPriority));
         return CloseWhenAnswered(context);
     }
@@ -128,7 +130,13 @@ public static partial class ClusterStateMachine
         string rule = context.Move(ClusterTrigger.Elect, new Elected(lease));
         context.Record(
             rule, new LeaderElected(vacancy.Id, winner.Node, lease.Epoch, result.Verdicts)
-            { Unanswered = Unanswered(context.State, vacancy), Follows = context.State.IsStandbyCluster });
+            {
+                Unanswered = Unanswered(context.State, vacancy),
+                Follows = context.State.IsStandbyCluster,
+                Continuity = winner.Continuity,
+                ForkLsn = Lineages.ForkOf(context.State, winner),
+            });
+        NoteWinner(context, winner);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));
         if (context.State.Handover is { } request && IsSettledBy(request, vacancy, winner.Node))
             context.MoveHandover(HandoverTrigger.Elect, null, new HandoverCleared(request.RequestIndex, Why.CandidateElected.Of(winner.Node)));
@@ -144,7 +152,8 @@ public static partial class ClusterStateMachine
         SyncState sync = context.State.Sync;
         SyncState alone = new(winner.Node, [], 0, context.Index) { LeaderIncarnation = winner.Incarnation };
         // Who won although it may miss commits leaves nobody who agrees with it.
-        if (context.State.FeatureLevel < SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)) return alone;
+        if (context.State.FeatureLevel < SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation) || winner.Continuity == DataContinuity.Reverted)
+            return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
         ImmutableArray<SyncMember> standbys =
         [

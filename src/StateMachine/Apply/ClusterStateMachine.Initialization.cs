@@ -109,6 +109,7 @@ public static partial class ClusterStateMachine
             FormerLineage = LineageAfterWipe(context.State),
             Lineage = [],
         };
+        ForgetData(context);
         context.Record(rule, new ClusterWiped(ApplyContext.Brief(c.Reason)));
         return context.Accept();
     }

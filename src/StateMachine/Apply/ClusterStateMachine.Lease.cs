@@ -92,7 +92,8 @@ public static partial class ClusterStateMachine
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
-        context.State = context.State with { Lineage = Bounded(context.State.Lineage.Add(promotion), LineageCapacity) };
+        context.State = context.State with { Lineage = Bounded(context.State.Lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
+        if (same is null) ChangeMember(context, c.Node, holder => holder with { HighWater = new(new(c.Timeline, c.ForkLsn), holder.Report.Incarnation) });
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);
         context.Record(rule, new LeaderPromoted(promotion));

@@ -26,6 +26,9 @@ public static partial class ClusterStateMachine
                 ProxyUrl = before?.ProxyUrl,
                 Maintenance = before?.Maintenance,
                 Fence = before?.Fence,
+                HighWater = HighWaterAfter(context.State, before?.HighWater, c.Report),
+                PromotedByHand = Lineages.IsPromotedByHand(context.State, c.Node, c.Report) ? c.Report.Incarnation : before?.PromotedByHand,
+                Reclones = ReclonesAfter(before?.Reclones, c.Report),
             })
         };
         if (before?.Presence != MemberPresence.Alive)
@@ -111,7 +114,8 @@ public static partial class ClusterStateMachine
     {
         (Transition<MemberPresence, MemberTrigger>? move, Refusal? refusal) = context.MoveMember(c.Node, MemberTrigger.Expire);
         if (move is null) return context.Reject(refusal!);
-        context.State = context.State with { Members = context.State.Members.SetItem(c.Node, context.State.Members[c.Node] with { Presence = move.To }) };
+        Member silent = context.State.Members[c.Node] with { Presence = move.To, Reclones = null };
+        context.State = context.State with { Members = context.State.Members.SetItem(c.Node, silent) };
         context.Record(move.Rule, new MemberWentSilent(c.Node));
         return context.Accept();
     }

@@ -29,6 +29,7 @@ public static partial class ClusterStateMachine
         context.MoveFollowing(FollowingTrigger.Leave, null);
         if (!former.HasBegun) return;
         Epoch epoch = BeginTerm(context, ClusterTrigger.LeaveRemote);
+        AddPendingPromotion(context, new(context.State.Leader!.Value, null));
         context.Record("cluster.leave-remote", new FollowingEnded(context.State.Leader!.Value, epoch));
     }
 

@@ -25,7 +25,7 @@ public sealed record ApplyResult(ClusterState State, ImmutableArray<EventRecord>
 public static partial class ClusterStateMachine
 {
     /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 6;
+    public const int SupportedFeatureLevel = 7;
 
     /// <summary>The feature level from which the log knows <see cref="ReportFenced"/>.</summary>
     public const int FencesReportedLevel = 2;
@@ -80,6 +80,11 @@ public static partial class ClusterStateMachine
 
     /// <summary>The feature level from which the log knows <see cref="ReportBlocked"/>, and who entered and left the synchronous set, and why.</summary>
     public const int SyncReasonsLevel = 6;
+
+    /// <summary>
+    /// The feature level from which the log keeps high-water marks and pending promotions, and knows <see cref="Commands.ClaimReclone"/>.
+    /// </summary>
+    public const int DataSafetyLevel = 7;
 
     /// <summary>Events kept.</summary>
     public const int EventCapacity = 1000;
@@ -163,6 +168,7 @@ public static partial class ClusterStateMachine
         NoteRequest c => NoteRequest(context, c),
         HoldClients c => HoldClients(context, c),
         ReportResumed c => ReportResumed(context, c),
+        ClaimReclone c => ClaimReclone(context, c),
         _ => throw new InvalidOperationException($"{command.GetType().Name} has no handler."),
     };
 }

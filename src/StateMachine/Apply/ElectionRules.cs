@@ -27,7 +27,8 @@ public static class ElectionRules
         TimelineId highest = vacancy.Stands.Values.Select(static stand => stand.Timeline).DefaultIfEmpty().Max();
         foreach (Stand stand in vacancy.Stands.Values)
         {
-            if (Refusal(state, vacancy, stand, highest) is { } refusal) refused.Add(Verdict(stand, false, refusal.Rule, refusal.Why));
+            if (Refusal(state, vacancy, stand, highest) is { } refusal && !HasEveryAcknowledgedCommit(state, vacancy, stand, highest))
+                refused.Add(Verdict(stand, false, refusal.Rule, refusal.Why));
             else eligible.Add(stand);
         }
         bool IsWorkedOn(Stand stand) => state.Members.GetValueOrDefault(stand.Node) is { Maintenance: not null };
@@ -53,8 +54,8 @@ public static class ElectionRules
         new(stand.Node, eligible, rule, why, stand.Timeline, stand.EndOfWal, stand.FailoverPriority);
 
     /// <summary>
-    /// Best first. A timeline that is higher than the recorded lineage is a promotion whose report was lost; it holds everything the lower one held at the
-    /// fork.
+    /// Best first. An eligible timeline that is higher than the recorded lineage is an election winner's promotion whose report was lost; it holds everything
+    /// the lower one held at the fork.
     /// </summary>
     private static int Compare(Stand left, Stand right, Preferences prefer)
     {
@@ -90,21 +91,44 @@ public static class ElectionRules
         return Why.EqualToWinner.Of();
     }
 
+    /// <summary>
+    /// Whether a member outside of the synchronous set may lead because it provably has every acknowledged commit, while the set is in doubt. It has them if it
+    /// has the primary's shutdown checkpoint. It also has them if it has more WAL than an eligible member that was restarted, whose data may be a snapshot that
+    /// is too recent for its high-water mark to show.
+    /// </summary>
+    private static bool HasEveryAcknowledgedCommit(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
+    {
+        SyncState sync = state.Sync;
+        if (state.FeatureLevel < ClusterStateMachine.DataSafetyLevel || sync.Leader is null || sync.Covers(stand.Node, stand.Incarnation)
+            || Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, stand, highest) is not null) return false;
+        bool HasLostData(SyncMember member) =>
+            state.Members.GetValueOrDefault(member.Node)?.Report is { } report && (report.IsReverted || report.Incarnation != member.Incarnation);
+        if (HasShutdown(state, vacancy, stand) && sync.Standbys.Any(HasLostData)) return true;
+        return vacancy.Stands.Values.Any(other => other.Continuity == DataContinuity.Restarted && other.Timeline == stand.Timeline
+            && other.EndOfWal < stand.EndOfWal && sync.Covers(other.Node, other.Incarnation) && Refusal(state, vacancy, other, highest) is null);
+    }
+
+    /// <summary>Whether an operator accepted data loss for the node after the primary had stopped, and so knew that the node cannot catch up.</summary>
+    private static bool IsLossAcceptedSince(ClusterState state, Vacancy vacancy, NodeName node) =>
+        state.FeatureLevel >= ClusterStateMachine.DataSafetyLevel && Fitness.AcceptsDataLoss(state, node) && state.Handover!.RequestIndex > vacancy.Id.Index;
+
     private static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
     {
         if (vacancy.Candidate is { } candidate)
         {
             if (stand.Node != candidate) return (VerdictRule.Narrowed, Why.OpenToAnother.Of(candidate));
-            if (vacancy.RequiredLsn.IsValid && stand.EndOfWal <= vacancy.RequiredLsn)
-                return (VerdictRule.ShutdownLsn, Why.ShutdownNotReached.Of(stand.EndOfWal, vacancy.RequiredLsn));
+            Lsn<ProvenEnd> shared = Lineages.SharedEnd(state, stand);
+            if (vacancy.RequiredLsn.IsValid && shared <= vacancy.RequiredLsn && !IsLossAcceptedSince(state, vacancy, stand.Node))
+                return (VerdictRule.ShutdownLsn, Why.ShutdownNotReached.Of(shared, vacancy.RequiredLsn));
         }
         else if (state.Settings.Pause)
         {
             return (VerdictRule.Paused, Why.Paused.Of());
         }
         if (stand.FailoverPriority <= 0) return (VerdictRule.NoFailover, Why.NoFailover.Of(stand.FailoverPriority));
-        return Fitness.Refusal(state, stand.Node, stand.Incarnation) ?? QuorumRefusal(state, vacancy, stand)
-            ?? LineageRefusal(state, stand, highest) ?? LagRefusal(state, vacancy, stand);
+        return Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Fitness.Refusal(state, stand.Node, stand.Incarnation)
+            ?? QuorumRefusal(state, vacancy, stand) ?? LineageRefusal(state, stand, highest) ?? Lineages.Unexplained(state, stand)
+            ?? LagRefusal(state, vacancy, stand);
     }
 
     /// <summary>In quorum mode enough of the synchronous set must have answered without being ahead.</summary>
@@ -117,7 +141,8 @@ public static class ElectionRules
         int votes = 0;
         foreach (Stand other in vacancy.Stands.Values)
         {
-            if (other.Node != stand.Node && sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
+            if (other.Node == stand.Node || other.Continuity == DataContinuity.Reverted) continue;
+            if (sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
         }
         return votes >= sync.Quorum
             ? null
@@ -149,7 +174,7 @@ public static class ElectionRules
         if (state.IsStandbyCluster) return null;
         // Who is of the synchronous set has every acknowledged commit. What it lacks was promised to nobody, and nobody else may lead.
         if (state.FeatureLevel >= ClusterStateMachine.SynchronousLevel && state.Sync.Covers(stand.Node, stand.Incarnation)) return null;
-        long lag = Lsn.Lag(stand.EndOfWal, vacancy.LastLeaderLsn);
+        long lag = Lsn.Lag(Lineages.SharedEnd(state, stand), vacancy.LastLeaderLsn);
         long limit = state.Settings.MaximumLagOnFailover;
         return lag > limit ? (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit)) : null;
     }

@@ -18,7 +18,7 @@ public static class Fitness
     /// <param name="node">The node.</param>
     /// <param name="data">The life of its data.</param>
     public static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, NodeName node, Incarnation data) =>
-        Fenced(state, node) ?? OutsideTopology(state, node) ?? NotSynchronous(state, node, data);
+        Fenced(state, node) ?? OutsideTopology(state, node) ?? Reverted(state, node) ?? NotSynchronous(state, node, data);
 
     /// <summary>The refusal of WAL that does not grow out of the newest recorded promotion, or null.</summary>
     /// <param name="state">The applied state.</param>
@@ -48,6 +48,15 @@ public static class Fitness
     public static bool IsFenced(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) is { Fence: not null };
 
     private static (VerdictRule, Grounds)? Fenced(ClusterState state, NodeName node) => IsFenced(state, node) ? (VerdictRule.Fenced, Why.Fenced.Of()) : null;
+
+    /// <summary>Data that went back in time leads only if an operator accepts the loss.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="node">The node.</param>
+    /// <param name="continuity">What its candidacy says, which may be newer than its report.</param>
+    internal static (VerdictRule, Grounds)? Reverted(ClusterState state, NodeName node, DataContinuity continuity = default) =>
+        (continuity == DataContinuity.Reverted || state.Members.GetValueOrDefault(node) is { Report.IsReverted: true }) && !AcceptsDataLoss(state, node)
+            ? (VerdictRule.Reverted, Why.Reverted.Of())
+            : null;
 
     /// <summary>A primary without quorum may go on as long as this topology promises not to stand; nobody outside of it promised anything.</summary>
     private static (VerdictRule, Grounds)? OutsideTopology(ClusterState state, NodeName node) =>

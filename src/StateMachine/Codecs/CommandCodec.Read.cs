@@ -57,6 +57,9 @@ public static partial class CommandCodec
         CommandTag.NoteRequest => new NoteRequest(r.Node(), r.Text(), r.Int32()),
         CommandTag.HoldClients => new HoldClients(r.Node(), r.Int64(), ReadTexts(ref r), ReadTexts(ref r)),
         CommandTag.ReportResumed => new ReportResumed(r.Node(), r.Int64(), r.Text()),
+        CommandTag.TouchMemberWithWal => new TouchMember(r.Node(), ReadReportWithWal(ref r)),
+        CommandTag.StandWithContinuity => ReadStand(ref r) with { Continuity = ReadContinuity(ref r) },
+        CommandTag.ClaimReclone => new ClaimReclone(r.Node(), new(r.UInt64())),
         _ => throw new UndecodableException($"The entry is of kind {tag}, which this program does not know. Upgrade this node."),
     };
 
@@ -111,6 +114,16 @@ public static partial class CommandCodec
         DiskTrouble = r.Text(),
         WatchdogFailed = r.Bool(),
     };
+
+    private static MemberReport ReadReportWithWal(ref WireReader r)
+    {
+        MemberReport report = ReadReport(ref r) with { IsReverted = r.Bool(), Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null };
+        return report is { Flushed: null, IsReverted: false } ? throw new UndecodableException("A report lacks the WAL position that its kind announces.") : report;
+    }
+
+    private static DataContinuity ReadContinuity(ref WireReader r) => r.Enum<DataContinuity>() is not DataContinuity.Continuous and var continuity
+        ? continuity
+        : throw new UndecodableException("A candidacy lacks the continuity that its kind announces.");
 
     private static ScheduleRestart ReadRestart(ref WireReader r) => new(
         r.Node(), r.Int64(), r.Text(), new(r.Bool() ? r.Enum<PostgresRole>() : null, r.OptionalText(), r.Bool()), r.OptionalInt64(), r.Int64());

@@ -24,6 +24,8 @@ internal enum CommandTag : byte
     RemoveStoppedPeer = 112,
     // Kinds of feature level 6.
     SetSyncStateWithReasons = 120, ReportBlocked,
+    // Kinds of feature level 7.
+    TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone,
 }
 
 public static partial class CommandCodec
@@ -34,6 +36,7 @@ public static partial class CommandCodec
         AbandonInitialization => CommandTag.AbandonInitialization,
         ExpireInitialization => CommandTag.ExpireInitialization,
         CompleteInitialization => CommandTag.CompleteInitialization,
+        StandForElection { Continuity: not DataContinuity.Continuous } => CommandTag.StandWithContinuity,
         StandForElection => CommandTag.StandForElection,
         DeclineElection => CommandTag.DeclineElection,
         WithdrawFromElection => CommandTag.WithdrawFromElection,
@@ -43,6 +46,7 @@ public static partial class CommandCodec
         ExpireLeader => CommandTag.ExpireLeader,
         ReportPromoted => CommandTag.ReportPromoted,
         ReportCheckpointed => CommandTag.ReportCheckpointed,
+        TouchMember { Report: { Flushed: not null } or { IsReverted: true } } => CommandTag.TouchMemberWithWal,
         TouchMember => CommandTag.TouchMember,
         ExpireMember => CommandTag.ExpireMember,
         PatchConfig => CommandTag.PatchConfig,
@@ -75,6 +79,7 @@ public static partial class CommandCodec
         NoteRequest => CommandTag.NoteRequest,
         HoldClients => CommandTag.HoldClients,
         ReportResumed => CommandTag.ReportResumed,
+        ClaimReclone => CommandTag.ClaimReclone,
         _ => throw new InvalidOperationException($"{command.GetType().Name} has no wire tag."),
     };
 
@@ -138,6 +143,7 @@ public static partial class CommandCodec
             case NoteRequest c: w.Node(c.Node); w.Text(c.Request); w.Int32(c.Status); break;
             case HoldClients c: w.Node(c.Node); w.Int64(c.RequestIndex); WriteTexts(w, c.Poolers); WriteTexts(w, c.Routes); break;
             case ReportResumed c: w.Node(c.Node); w.Int64(c.HoldIndex); w.Text(c.Pooler); break;
+            case ClaimReclone c: w.Node(c.Node); w.UInt64(c.Incarnation.Value); break;
             case ReportFenced { Fence: var f } c:
                 w.Node(c.Node);
                 w.Epoch(f.Epoch);
@@ -167,6 +173,7 @@ public static partial class CommandCodec
         w.UInt64(c.ReplayLsn.Value);
         w.Int32(c.FailoverPriority);
         WriteForks(w, c.History);
+        if (c.Continuity != DataContinuity.Continuous) w.Byte((byte)c.Continuity);
     }
 
     private static void WriteForks(WireWriter w, ImmutableArray<TimelineFork> history)
@@ -203,6 +210,12 @@ public static partial class CommandCodec
         w.Byte((byte)r.Origin);
         w.Text(r.DiskTrouble);
         w.Bool(r.WatchdogFailed);
+        if (r is { Flushed: null, IsReverted: false }) return;
+        w.Bool(r.IsReverted);
+        w.Bool(r.Flushed is not null);
+        if (r.Flushed is not { } flushed) return;
+        w.UInt32(flushed.Timeline.Value);
+        w.UInt64(flushed.Lsn.Value);
     }
 
     private static void WriteRestart(WireWriter w, ScheduleRestart c)

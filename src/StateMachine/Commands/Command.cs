@@ -63,7 +63,11 @@ public sealed record CompleteInitialization(long ClaimIndex, NodeName Node, ulon
 /// <param name="History">Its timeline history, oldest first.</param>
 public sealed record StandForElection(
     VacancyId Vacancy, NodeName Node, Incarnation Incarnation, TimelineId Timeline, Lsn<ProvenEnd> EndOfWal, Lsn<ReplayEnd> ReplayLsn,
-    int FailoverPriority, ImmutableArray<TimelineFork> History) : Command;
+    int FailoverPriority, ImmutableArray<TimelineFork> History) : Command
+{
+    /// <summary>What the agent knows about the past of the data. From feature level <see cref="ClusterStateMachine.DataSafetyLevel"/> on.</summary>
+    public DataContinuity Continuity { get; init; }
+}
 
 /// <summary>Decline to stand.</summary>
 /// <param name="Vacancy">The vacancy.</param>
@@ -363,6 +367,14 @@ public sealed record HoldClients(NodeName Node, long RequestIndex, ImmutableArra
 /// <param name="HoldIndex">The order that made them wait, <see cref="ClientHold.Index"/>.</param>
 /// <param name="Pooler">The pooler.</param>
 public sealed record ReportResumed(NodeName Node, long HoldIndex, string Pooler) : Command;
+
+/// <summary>
+/// Claim the turn to remove a data directory and clone it again. One member at a time has the turn. From feature level
+/// <see cref="ClusterStateMachine.DataSafetyLevel"/> on.
+/// </summary>
+/// <param name="Node">The member.</param>
+/// <param name="Incarnation">The incarnation that it will remove.</param>
+public sealed record ClaimReclone(NodeName Node, Incarnation Incarnation) : Command;
 
 /// <summary>Register a voter.</summary>
 /// <param name="Peer">The voter.</param>

@@ -62,4 +62,10 @@ public sealed record PresentData(
 
     /// <summary>Highest timeline of which any WAL or history file is there, replayed or not; unknown (0) when it was not looked for.</summary>
     public TimelineId NewestWal { get; init; }
+
+    /// <summary>
+    /// How far its WAL goes; null when that is not known. It includes an incomplete last record, and is never before a position that PostgreSQL reported as
+    /// flushed for these files. For a running primary it is the flush position.
+    /// </summary>
+    public WalPosition? WalEnd { get; init; }
 }

@@ -119,6 +119,8 @@ public enum ActionKind
     RemoveData,
     /// <summary>Copy logical slots of the primary, with a restart.</summary>
     CopySlots,
+    /// <summary>Give the data a new incarnation.</summary>
+    RenewIncarnation,
 }
 
 /// <summary>A long action.</summary>
@@ -221,7 +223,8 @@ public sealed record RestartAction(Epoch? AsPrimaryUnder, NodeName? Upstream) : 
 
 /// <summary>Rewind to the leader's lineage.</summary>
 /// <param name="Leader">The leader.</param>
-public sealed record RewindAction(NodeName Leader) : NodeAction
+/// <param name="Permit">The permission to rewind.</param>
+public sealed record RewindAction(NodeName Leader, DataPermit Permit) : NodeAction
 {
     /// <inheritdoc/>
     public override NodeName? CopiedLeader => Leader == RemotePrimary.Name ? null : Leader;
@@ -242,9 +245,10 @@ public sealed record CloneAction(NodeName Source) : NodeAction
     /// <summary>Whether the source is itself a replica, whose WAL is only as well known as its own mark says.</summary>
     public bool FromReplica { get; init; }
     /// <summary>
-    /// Whether the data that are there are replaced: by a method that keeps what it can use, or removed by one that does not. Not before the source answered.
+    /// The permission to replace the data that are there, by a method that keeps what it can use or by one that removes them; null for an empty directory.
+    /// Nothing is replaced before the source answered.
     /// </summary>
-    public bool OverData { get; init; }
+    public DataPermit? OverData { get; init; }
     /// <summary>Whether it is a base backup whatever <c>create_replica_methods</c> says: an operator wants the leader's own data.</summary>
     public bool BaseBackupOnly { get; init; }
     /// <inheritdoc/>
@@ -254,18 +258,31 @@ public sealed record CloneAction(NodeName Source) : NodeAction
 /// <summary>Clone from a backup, without anybody to copy from.</summary>
 public sealed record RestoreAction : NodeAction
 {
+    /// <summary>The permission to replace the leftovers of an earlier attempt; null for an empty directory.</summary>
+    public DataPermit? OverData { get; init; }
+
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Clone;
 }
 
 /// <summary>Clear the data directory.</summary>
-/// <param name="KeepCopy">Whether it is renamed away rather than deleted.</param>
-public sealed record RemoveDataAction(bool KeepCopy) : NodeAction
+/// <param name="Permit">The permission, which says whether the directory is emptied or set aside.</param>
+public sealed record RemoveDataAction(DataPermit Permit) : NodeAction
 {
+    /// <summary>Whether it holds a failed bootstrap, which is renamed for inspection rather than deleted.</summary>
+    public bool KeepCopy { get; init; }
+
     /// <summary>Whose data replace it: nothing is removed before that member's PostgreSQL answered. Null when nobody's do.</summary>
     public NodeName? ReplacedBy { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.RemoveData;
+}
+
+/// <summary>Give data that went back in time a new incarnation, so that the synchronous set no longer names it. PostgreSQL may keep running.</summary>
+public sealed record RenewIncarnationAction : NodeAction
+{
+    /// <inheritdoc/>
+    public override ActionKind Kind => ActionKind.RenewIncarnation;
 }
 
 /// <summary>Restart a standby with copies of logical slots that its primary has.</summary>

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
@@ -14,6 +15,9 @@ public static partial class NodeDecisions
         if (vacancy.Stands.TryGetValue(view.Self, out Stand? stand))
         {
             bool mayLead = priority > 0, couldLead = stand.FailoverPriority > 0;
+            if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
+                return Decision.Do(NodeRule.ElectionWithdraw, "what this node stood with is no longer true",
+                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "its WAL is not what it stood with")));
             return view.Server is StandbyServer { LowLimits: "" } && view.Data is PresentData held && held.Incarnation == stand.Incarnation
                 && !view.Disks.IsTroubled && mayLead == couldLead
                 ? Decision.Wait(NodeRule.ElectionStood, $"stood for election with {stand.EndOfWal}; waiting for the others")
@@ -66,13 +70,19 @@ public static partial class NodeDecisions
                 var data = (PresentData)view.Data;
                 return Decision.Do(NodeRule.ElectionStand, $"stands for election with timeline {server.Timeline} and {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end, ReplayLsn: default, priority,
-                        server.History)));
+                        server.History)
+                    { Continuity = ContinuityOf(view) }));
             case StandbyServer:
                 return Decision.Wait(NodeRule.ElectionEndUnknown, "the end of the local WAL is not known yet; recovery goes on");
             default:
                 return Decision.Wait(NodeRule.ElectionRecovering, "PostgreSQL is not ready to stand for election");
         }
     }
+
+    private static DataContinuity ContinuityOf(NodeView view) =>
+        view.MissingWal is not null ? DataContinuity.Reverted
+        : view.HasStreamedSinceStart || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel ? DataContinuity.Continuous
+        : DataContinuity.Restarted;
 
     /// <summary>
     /// The end of a standby's WAL. One that applies late would have to apply everything to know it, and where it is the only member it competes with nobody.
@@ -137,7 +147,7 @@ public static partial class NodeDecisions
     /// number, and no tool can tell the two apart. A winner whose promotion crashed before it was reported is promoted once more under its epoch: what
     /// was recorded of an earlier promotion says nothing of the last.
     /// </summary>
-    private static bool IsOutsideLineage(NodeView view)
+    internal static bool IsOutsideLineage(NodeView view)
     {
         if (view.Mark is not { } mark || view.State.LatestPromotion is not { } latest || latest.Epoch.CompareTo(mark.Epoch) <= 0) return false;
         return !view.State.RecordsPromotion(mark.Epoch, mark.TimelineBefore);

@@ -16,8 +16,6 @@ public static partial class NodeDecisions
         LeaderLease lease = view.State.Lease!;
         if (view.Data is UnusableData unusable) return Decision.Wait(NodeRule.DataUnusable, unusable.Reason);
         if (lease.Epoch.Generation != view.State.Generation) return FollowFormerGeneration(view, lease);
-        if (view.Data is PresentData && IsOutsideLineage(view))
-            return CloneAnew(view, "its last promotion is not in the recorded lineage, and no tool can tell its history from the leader's");
         if (view.State.Leadership is not Led led)
         {
             return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)
@@ -26,8 +24,11 @@ public static partial class NodeDecisions
         }
         switch (view.Data)
         {
+            case PresentData when IsOutsideLineage(view):
+                return Repair(view, led, DataDefect.SupersededPromotion,
+                    "its last promotion is not in the recorded lineage, and no tool can tell its history from the leader's");
             case UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: { } why }:
-                return CloneAnew(view, why);
+                return Repair(view, led, DataDefect.OwnLeftovers, why);
             case UnfinishedData { Work: UnfinishedWork.Rewind }:
                 return Diverged(view, led, "an interrupted pg_rewind left the directory unusable");
             case UnfinishedData or NoData:
@@ -39,9 +40,8 @@ public static partial class NodeDecisions
             return Decision.Wait(NodeRule.PauseParallelPrimary,
                 $"PostgreSQL runs as primary beside {lease.Holder}, which holds the lease; the cluster is paused and nothing is done about it");
         if (AwaitsHuman(view, lease) is { } human) return human;
-        if (UnknownOrigin(view) is { } unknown) return CloneAnew(view, unknown);
-        if (ForeignOrigin(view) is { } foreign) return CloneAnew(view, foreign);
-        if (view.BadRecord is { } bad) return CloneAnew(view, bad);
+        if ((WrittenHere(view, led) ?? UnknownOrigin(view) ?? ForeignOrigin(view) ?? view.BadRecord) is { } unexplained)
+            return Repair(view, led, DataDefect.Unexplained, unexplained);
         return view.Server switch
         {
             ServerStopped => StartOrRepair(view, led),
@@ -59,7 +59,7 @@ public static partial class NodeDecisions
     {
         if (view.State.Settings.Pause && view.Data is NoData && !EmptiedByAgent(view))
             return Decision.Wait(NodeRule.PauseNoStart, "there are no data here and the cluster is paused: they are copied after the resume, or by a reinit");
-        CloneAction? over = view.Data is UnfinishedData ? CloneOverData(view) : null;
+        CloneAction? over = view.Data is UnfinishedData ? CloneOverData(view, PermitFor(view, DataDefect.OwnLeftovers, "a clone was interrupted")) : null;
         if (view.Data is UnfinishedData && over is null) return RemoveUnfinished(view);
         if (TooSoonHere(view, ActionKind.Clone)) return Decision.Wait(NodeRule.FollowCloneFailed, $"cloning failed: {WhyLater(view, ActionKind.Clone)}");
         NodeName source = over?.Source ?? CloneSource(view, led.Lease.Holder);
@@ -168,13 +168,18 @@ public static partial class NodeDecisions
         Promotion latest = state.LatestPromotion!;
         if (data.Timeline > latest.Timeline)
             return $"its timeline {data.Timeline} is above the leader's {latest.Timeline}: it was promoted and never recorded";
-        if (data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false })
+        if (data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false } && !EndsInLineage(state, data))
             return "it is a former primary that crashed, and may hold WAL that the leader does not";
         if (data.Timeline == latest.Timeline) return null;
         if (WhereLeft(state, data.Timeline) is not { } fork) return $"the log does not know where timeline {data.Timeline} was left";
         bool inside = data.IsStandby ? data.ControlLsn <= fork : data.ControlLsn < fork;
         return inside ? null : $"timeline {data.Timeline} was left at {fork} and its WAL goes on to {data.ControlLsn}";
     }
+
+    /// <summary>Whether the WAL files show that a crashed primary wrote nothing that the leader lacks, as after a revert to an earlier snapshot.</summary>
+    private static bool EndsInLineage(ClusterState state, PresentData data) =>
+        data.WalEnd is { } end && end.Timeline == data.Timeline
+        && end.Lsn <= (end.Timeline == state.LatestPromotion!.Timeline ? state.Lease?.KnownLsn : WhereLeft(state, end.Timeline));
 
     /// <summary>Where the leader's history left a timeline, as far as the log knows.</summary>
     internal static Lsn? WhereLeft(ClusterState state, TimelineId timeline)
@@ -184,55 +189,6 @@ public static partial class NodeDecisions
         foreach (HistoryEntry entry in state.History)
             if (entry.Timeline == timeline) return entry.SwitchLsn;
         return null;
-    }
-
-    private static Decision Diverged(NodeView view, Led led, string reason)
-    {
-        if (view.State.Settings.Pause && view.Server is not ServerStopped) return InPause(reason);
-        if (view.Data is PresentData { NeverConsistent: true })
-            return CloneAnew(view, $"{reason}; the data were copied here and have not become consistent since, which pg_rewind cannot work with");
-        if (view.Server is not ServerStopped)
-            return Decision.Do(NodeRule.RejoinStop, $"{reason}; PostgreSQL stops to be rewound", new RunAction(new StopAction(false)));
-        if (!view.Traits.UsePgRewind)
-        {
-            return view.Traits.RemoveDataOnDivergedTimelines
-                ? CloneAnew(view, reason)
-                : Decision.Wait(NodeRule.RejoinDiverged,
-                    $"{reason}; use_pg_rewind is off and remove_data_directory_on_diverged_timelines too: reinitialize this member");
-        }
-        if (FailedHere(view, ActionKind.Rewind) && view.Traits.RemoveDataOnRewindFailure)
-            return CloneAnew(view, $"pg_rewind failed: {view.LastAction!.Reason}");
-        if (TooSoonHere(view, ActionKind.Rewind))
-            return Decision.Wait(NodeRule.RejoinRewindFailed,
-                $"pg_rewind failed: {WhyLater(view, ActionKind.Rewind)} (remove_data_directory_on_rewind_failure is off), or reinitialize this member");
-        if (!led.Checkpointed)
-            return Decision.Wait(NodeRule.RejoinWaitCheckpoint, $"{reason}; waiting for the first checkpoint of {led.Lease.Holder} before pg_rewind");
-        return Decision.Do(NodeRule.RejoinRewind, reason,
-            new RunAction(new RewindAction(led.Lease.Holder) { Mark = FollowMark.Of(led.Promotion, view.State) }));
-    }
-
-    private static Decision InPause(string reason) => Decision.Wait(NodeRule.PauseDiverged, $"{reason}; nothing is done about it before the cluster is resumed");
-
-    /// <summary>
-    /// Replaces the data by the leader's: never in pause, and never before the leader's PostgreSQL answered, because it may be the only other copy.
-    /// </summary>
-    private static Decision CloneAnew(NodeView view, string reason)
-    {
-        NodeName leader = view.State.Lease!.Holder;
-        if (view.State.Settings.Pause) return InPause(reason);
-        if (IsSilent(view.State, leader))
-            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; it is cloned anew as soon as {leader} reports again");
-        if (view.Server is not ServerStopped)
-            return Decision.Do(NodeRule.RejoinClone, $"{reason}; PostgreSQL stops to be cloned anew", new RunAction(new StopAction(false)));
-        if (CloneOverData(view) is { } over)
-        {
-            return TooSoonHere(view, ActionKind.Clone)
-                ? Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {WhyLater(view, ActionKind.Clone)}")
-                : Decision.Do(NodeRule.RejoinClone, $"{reason}; it is cloned anew, over what is there", new RunAction(over));
-        }
-        return TooSoon(view, ActionKind.RemoveData)
-            ? Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {AttemptsOf(view, ActionKind.RemoveData)!.Reason}")
-            : Decision.Do(NodeRule.RejoinClone, $"{reason}; it is cloned anew", new RunAction(new RemoveDataAction(false) { ReplacedBy = leader }));
     }
 
     private static Decision KeepFollowing(NodeView view, Led led, StandbyServer standby)

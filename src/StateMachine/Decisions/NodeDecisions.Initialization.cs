@@ -81,7 +81,11 @@ public static partial class NodeDecisions
             string wrong = $"bootstrap.dcs: {string.Join("; ", problems)}";
             return Decision.Do(NodeRule.InitAbandon, wrong, new Propose(new AbandonInitialization(claim.ClaimIndex, wrong)));
         }
-        var completion = new CompleteInitialization(claim.ClaimIndex, view.Self, data.SystemIdentifier, !data.IsStandby, view.BootstrapConfigJson);
+        // A stopped primary that is to follow a remote one must not start writable even for a moment: the rewind would discard what clients commit.
+        bool becomesStandby = view.Server is ServerStopped && settings.IsStandbyCluster
+            && ClusterStateMachine.FirstConfigurationLevel(view.State) >= ClusterStateMachine.StandbyClusterLevel;
+        var completion = new CompleteInitialization(
+            claim.ClaimIndex, view.Self, data.SystemIdentifier, GrantLeadership: !data.IsStandby && !becomesStandby, view.BootstrapConfigJson);
         if (data.IsStandby || view.Server is ServerStopped)
             return Decision.Do(NodeRule.InitComplete, $"the cluster exists with system identifier {data.SystemIdentifier}", new Propose(completion));
         if (WhyUnprotected(view) is { } unprotected)
@@ -100,8 +104,9 @@ public static partial class NodeDecisions
             return Decision.Do(NodeRule.DataUnfinished, $"{work} was interrupted; what runs in the directory is stopped first", new Fence());
         if (TooSoon(view, ActionKind.RemoveData))
             return Decision.Wait(NodeRule.DataUnfinished, $"{work} was interrupted, and clearing the directory failed: {WhyLater(view, ActionKind.RemoveData)}");
-        return Decision.Do(NodeRule.DataUnfinished, $"{work} was interrupted; the directory is cleared",
-            new RunAction(new RemoveDataAction(work == UnfinishedWork.Initialization)));
+        DataPermit permit = PermitFor(view, DataDefect.OwnLeftovers, $"{work} was interrupted");
+        return Decision.Do(NodeRule.DataUnfinished, $"{permit.Reason}; the directory is cleared",
+            new RunAction(new RemoveDataAction(permit) { KeepCopy = work == UnfinishedWork.Initialization }));
     }
 
     /// <summary>The command that keeps the claim alive while the bootstrap runs, or null.</summary>

@@ -183,6 +183,9 @@ public static partial class NodeDecisions
                 ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL was run as a standby and is stopped, and the cluster is paused")
                 : Release(view, led.Lease, VacancyReason.Shutdown, $"PostgreSQL of {view.Self} was run as a standby; an election decides who is promoted");
         }
+        if (AwaitStandbyReports(view) is { } wait) return wait;
+        // Only in pause: otherwise leadership has been given up already.
+        if (view.MissingWal is { } missing) return Decision.Wait(NodeRule.PauseNoStart, WhyNotElectable(view, missing));
         HandoverRequest? request = view.State.Handover;
         bool handover = request is not null && request.IsDue(view.UnixNowMs) && view.Data is PresentData { IsStandby: false };
         if (handover && SwitchoverRules.Choose(view.State, view.Self, request!, led.Promotion.Timeline, false).Candidate is { } candidate

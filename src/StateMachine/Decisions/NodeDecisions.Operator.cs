@@ -85,6 +85,7 @@ public static partial class NodeDecisions
         if (lease.Holder == view.Self)
         {
             if (view.State.Leadership is not Led) return "this node is being promoted";
+            if (view.MissingWal is { } missing) return WhyNotElectable(view, missing);
             // The log may be about to hear where everything ends that was acknowledged, and nothing may come after that.
             if (view is { Server: ServerStopped, State.Following.HasBegun: false, Data: PresentData { ShutDownCleanly: true } })
                 return "PostgreSQL has stopped, and the cluster is to follow a remote primary; to start it again take standby_cluster back first";
@@ -112,9 +113,11 @@ public static partial class NodeDecisions
         if (view.State.Leadership is not Led led || led.Lease.Epoch.Generation != view.State.Generation)
             return RefuseClone("Cluster has no leader, can not reinitialize");
         if (view.Server is not ServerStopped) return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new StopAction(false)));
-        if (CloneOverData(view) is { } over) return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}, from {over.Source}, over what is there", new RunAction(over));
+        DataPermit permit = PermitFor(view, DataDefect.OperatorRequest, reason);
+        if (CloneOverData(view, permit) is { } over)
+            return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}, from {over.Source}, over what is there", new RunAction(over));
         if (view.Data is not NoData)
-            return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new RemoveDataAction(false) { ReplacedBy = led.Lease.Holder }));
+            return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new RemoveDataAction(permit) { ReplacedBy = led.Lease.Holder }));
         NodeName source = CloneSource(view, led.Lease.Holder);
         return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}, from {source}", new RunAction(Clone(view, led, source)));
     }

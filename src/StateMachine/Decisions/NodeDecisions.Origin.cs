@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -32,6 +33,18 @@ public static partial class NodeDecisions
                 return $"its timeline {timeline} left timeline {fork.Timeline} at {fork.SwitchLsn}, the recorded one did at {left}";
         }
         return null;
+    }
+
+    /// <summary>Why this member has written WAL that PostgreSQL and pg_rewind would take for the leader's, or null.</summary>
+    private static string? WrittenHere(NodeView view, Led led)
+    {
+        if (RevertRules.IsOverwritten(view)) return "it ran as a primary on data that had gone back in time, so its WAL differs from the leader's";
+        TimelineId newest = NewestTimeline(view.Data, view.Server);
+        bool isByHand = view.Data is PresentData data
+            && (Lineages.WasPromotedByHand(view.State, view.Self, data.Incarnation) || Lineages.IsPromotedByHand(view.State, view.Self, view.Report));
+        return isByHand && newest <= led.Promotion.Timeline
+            ? $"it was promoted by hand to timeline {newest}, which is not the cluster's timeline of that number"
+            : null;
     }
 
     /// <summary>

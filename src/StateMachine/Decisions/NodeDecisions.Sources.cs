@@ -42,13 +42,13 @@ public static partial class NodeDecisions
     /// <summary>
     /// A method with <c>keep_data</c> wants what is there, to copy only what differs: the data are not removed before. Null where they are.
     /// </summary>
-    private static CloneAction? CloneOverData(NodeView view) =>
+    private static CloneAction? CloneOverData(NodeView view, DataPermit permit) =>
         view is
         {
             Traits.ClonesOverData: true, CloneFromLeader: false, Server: ServerStopped, State.Leadership: Led led,
             Data: PresentData or UnfinishedData { Work: UnfinishedWork.Clone }
         }
-            ? Clone(view, led, CloneSource(view, led.Lease.Holder)) with { OverData = true }
+            ? Clone(view, led, CloneSource(view, led.Lease.Holder)) with { OverData = permit }
             : null;
 
     /// <summary>
@@ -62,6 +62,7 @@ public static partial class NodeDecisions
         if (vacancy.LastFruitlessIndex == 0 || !vacancy.Declines.ContainsKey(view.Self)) return null;
         return TooSoonHere(view, ActionKind.Clone)
             ? Decision.Wait(NodeRule.ElectionRestoreFailed, $"restoring from a backup failed: {WhyLater(view, ActionKind.Clone)}")
-            : Decision.Do(NodeRule.ElectionRestore, "no node can lead and this one has no data: it is restored from a backup", new RunAction(new RestoreAction()));
+            : Decision.Do(NodeRule.ElectionRestore, "no node can lead and this one has no data: it is restored from a backup",
+                new RunAction(new RestoreAction { OverData = view.Data is NoData ? null : PermitFor(view, DataDefect.OwnLeftovers, "a clone was interrupted") }));
     }
 }

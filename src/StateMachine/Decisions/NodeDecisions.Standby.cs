@@ -278,7 +278,8 @@ public static partial class NodeDecisions
     private static Decision RewindToRemote(NodeView view, string reason)
     {
         if (view.State.Settings.Pause && view.Server is not ServerStopped) return InPause(reason);
-        if (!view.Traits.UsePgRewind || view.State.Settings.Remote is not { Host.Length: > 0 } || view.Data is PresentData { NeverConsistent: true })
+        bool canRewind = view.State.Settings.Remote is { Host.Length: > 0 } && view.Data is not PresentData { NeverConsistent: true };
+        if (DataPermits.Judge(view, DataDefect.Diverged, reason, canRewind) is not DataVerdict.Granted { Permit: var permit })
             return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}, and pg_rewind cannot be used here: {AdviceFor(view)}");
         if (TooSoonHere(view, ActionKind.Rewind))
             return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}; pg_rewind failed: {WhyLater(view, ActionKind.Rewind)}, or {AdviceFor(view)}");
@@ -286,7 +287,7 @@ public static partial class NodeDecisions
             ? Decision.Do(NodeRule.RejoinStop, $"{reason}; PostgreSQL stops to be rewound", new RunAction(new StopAction(false)))
             : Decision.Do(NodeRule.RejoinRewind, reason,
                 new RunAction(
-                    new RewindAction(RemotePrimary.Name) { Mark = view.State.Leadership is Led led ? FollowMark.Of(led.Promotion, view.State) : null }));
+                    new RewindAction(RemotePrimary.Name, permit) { Mark = view.State.Leadership is Led led ? FollowMark.Of(led.Promotion, view.State) : null }));
     }
 
     /// <summary>

@@ -38,6 +38,7 @@ public static partial class NodeDecisions
         new("it ends, and no quorum takes its leadership back", Unheard),
         new("it is giving leadership away", Releasing),
         new("a disk is full, fails or hangs", DiskTrouble),
+        new("its data went back in time", WhenReverted),
         new("it ends", static view => LeaveSetFirst(view, Shutdown(view))),
         new("an operator fenced it", static view => LeaveSetFirst(view, Fenced(view))),
         new("it is a synchronous standby, and the primary is gone", Pledge),
@@ -97,7 +98,7 @@ public static partial class NodeDecisions
                 : Decision.Do(NodeRule.InitSuperseded,
                     $"another node created the cluster, system {view.State.SystemIdentifier}, before this one was done; the unused data directory of system "
                         + $"{data.SystemIdentifier} is cleared",
-                    new RunAction(new RemoveDataAction(false)));
+                    new RunAction(new RemoveDataAction(PermitFor(view, DataDefect.OwnLeftovers, "another node created the cluster"))));
         }
         return Decision.Do(NodeRule.DataForeign,
             $"system ID mismatch: this data directory belongs to system {data.SystemIdentifier}, the cluster is {view.State.SystemIdentifier}; point "
@@ -245,10 +246,10 @@ public static partial class NodeDecisions
 
     /// <summary>
     /// Location of the shutdown checkpoint, when there is a clean one: whoever has it has everything. A standby writes none, and what its files tell may be
-    /// older than what it has.
+    /// older than what it has. The checkpoint of data that went back in time is not the end of anything.
     /// </summary>
     private static Lsn<CheckpointStart> ShutdownLsn(NodeView view) =>
-        view.Data is PresentData { ShutDownCleanly: true, IsStandby: false } data ? data.ControlLsn.As<CheckpointStart>() : default;
+        view is { MissingWal: null, Data: PresentData { ShutDownCleanly: true, IsStandby: false } data } ? data.ControlLsn.As<CheckpointStart>() : default;
 
     private static bool FailedHere(NodeView view, ActionKind kind) =>
         view.LastAction is { Succeeded: false } last && last.Kind == kind && last.Context == ContextOf(view.State);
@@ -275,6 +276,7 @@ public static partial class NodeDecisions
             : AttemptsOf(view, ActionKind.StartStandby) is not null ? (ActionKind.StartStandby, "PostgreSQL does not start")
             : null;
         if (failing is { } found) return $"{found.what}: {WhyLater(view, found.kind)}";
+        if (view.MissingWal is { } missing) return WhyNotElectable(view, missing);
         if (IsCutOffFromRemote(view))
             return $"nothing comes from the remote primary{(view.RemoteProblem.Length > 0 ? $" ({view.RemoteProblem})" : "")}: the cluster keeps what it has";
         return view.Server is StandbyServer && CircleOf(view) is { } circle ? $"replicatefrom leads in a circle ({circle}): the leader is followed" : null;

@@ -59,8 +59,11 @@ public sealed class NodeRule
     internal static readonly NodeRule RejoinRewind = new("rejoin.rewind", RuleKind.Trouble);
     internal static readonly NodeRule RejoinRewindFailed = new("rejoin.rewind-failed", RuleKind.Trouble);
     internal static readonly NodeRule RejoinStop = new("rejoin.stop", RuleKind.Trouble);
+    internal static readonly NodeRule RejoinTurn = new("rejoin.turn", RuleKind.Trouble);
     internal static readonly NodeRule RejoinWaitCheckpoint = new("rejoin.wait-checkpoint", RuleKind.Trouble);
     internal static readonly NodeRule ResumeHolderUnreachable = new("resume.holder-unreachable", RuleKind.Trouble);
+    internal static readonly NodeRule RevertedFence = new("reverted.fence", RuleKind.Trouble);
+    internal static readonly NodeRule RevertedLeaveSet = new("reverted.leave-set", RuleKind.Trouble);
     internal static readonly NodeRule StandbyDiverged = new("standby.diverged", RuleKind.Trouble);
     internal static readonly NodeRule StandbyOtherSystem = new("standby.other-system", RuleKind.Trouble);
     internal static readonly NodeRule StandbySlot = new("standby.slot", RuleKind.Trouble);
@@ -117,6 +120,7 @@ public sealed class NodeRule
     internal static readonly NodeRule InitRun = new("init.run", RuleKind.Routine);
     internal static readonly NodeRule InitSuperseded = new("init.superseded", RuleKind.Routine);
     internal static readonly NodeRule InitUnprotected = new("init.unprotected", RuleKind.Routine);
+    internal static readonly NodeRule LeaderAwaitStandbys = new("leader.await-standbys", RuleKind.Routine);
     internal static readonly NodeRule LeaderCheckpoint = new("leader.checkpoint", RuleKind.Routine);
     internal static readonly NodeRule LeaderEndDelay = new("leader.end-delay", RuleKind.Routine);
     internal static readonly NodeRule LeaderHung = new("leader.hung", RuleKind.Routine);

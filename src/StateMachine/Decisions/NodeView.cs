@@ -140,6 +140,21 @@ public sealed record NodeView
     public string? WatchdogProblem { get; init; }
     /// <summary>Why recovery here can never go on with the WAL it gets, or null; see <see cref="ReplayWatch"/>.</summary>
     public string? BadRecord { get; init; }
+    /// <summary>The WAL position that this member is known to have had and no longer has, or null; see <see cref="RevertRules.Missing"/>.</summary>
+    public WalPosition? MissingWal { get; init; }
+
+    /// <summary>Whether PostgreSQL has run without interruption since this agent last saw it stream.</summary>
+    public bool HasStreamedSinceStart { get; init; }
+
+    /// <summary>
+    /// While this agent has not seen its primary run: a standby whose WAL position it has not learned yet, and since when it waits, in CLOCK_BOOTTIME
+    /// milliseconds. Null otherwise.
+    /// </summary>
+    public (NodeName First, long SinceMs)? UnheardStandbys { get; init; }
+
+    /// <summary>When this node applied its own newest report, CLOCK_BOOTTIME milliseconds.</summary>
+    public long ReportedAtMs { get; init; }
+
     /// <summary>When a standby was last seen to have replayed more than before, CLOCK_BOOTTIME milliseconds.</summary>
     public long ReplayedAtMs { get; init; }
     /// <summary>The replication slots of the PostgreSQL that answers.</summary>

@@ -5,8 +5,8 @@ namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>
 /// Watches for a replica that recovers no further over a bad record: recovery refuses it, ends the WAL receiver, and some seconds later tries the same WAL
-/// again, for ever. What tells it from every other standstill: recovery says that it tried all it knows and found nothing to go on with, although more was
-/// received than one record can be long, or all that the leader has; and so again and again, while the leader is healthy. What an unreachable primary leaves
+/// again, for ever. What tells it from every other standstill: recovery says that it tried all it knows and found nothing to go on with, although the next
+/// record was received completely; and so again and again, while the leader is healthy. What an unreachable primary leaves
 /// behind is replayed up to its last whole record; a slow archive, a paused or delayed replay and a conflict with a query wait elsewhere. Mere doubt is no
 /// reason to throw data away. Who leads a standby cluster is watched too, as long as the other site answers: behind a line that is cut half a record is left,
 /// and looks the same.
@@ -28,9 +28,6 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn<ReplayEnd> ReplayL
     /// <summary>So long the replay must have stood still.</summary>
     public const long LongEnoughMs = 60_000;
 
-    /// <summary>What was received may end within a record; hardly one is longer than this.</summary>
-    public const ulong MoreThanARecord = 64 * 1024;
-
     /// <summary>Nothing was seen.</summary>
     public static ReplayWatch None { get; } = new(default, default, 0, 0, 0, null);
 
@@ -50,10 +47,9 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn<ReplayEnd> ReplayL
         if (present.Incarnation != Incarnation || standby.ReplayLsn != ReplayLsn || !IsHealthy(self, state, standby, remote, nowMs))
             return new(present.Incarnation, standby.ReplayLsn, nowMs, 0, 0, null);
         if (Reason is not null || standby.Refused is not { } refused) return this;
-        // What a standby leader has may itself end within a record: the line to the other site breaks anywhere.
-        bool isAll = !state.IsStandbyCluster && refused >= state.Lease!.KnownLsn;
-        bool enough = isAll || refused.Value - ReplayLsn.Value >= MoreThanARecord;
-        if (!enough || (Refusals > 0 && nowMs - RefusedMs < ApartMs)) return this;
+        // A broken connection leaves an incomplete record, which can be up to 1 GiB long. Recovery cannot replay it, and nothing is wrong with it.
+        bool isComplete = standby.NextRecordEnd is { } end && refused >= end;
+        if (!isComplete || (Refusals > 0 && nowMs - RefusedMs < ApartMs)) return this;
         ReplayWatch next = this with { RefusedMs = nowMs, Refusals = Refusals + 1 };
         return next.Refusals < EnoughRefusals || nowMs - SinceMs < LongEnoughMs ? next : next with
         {

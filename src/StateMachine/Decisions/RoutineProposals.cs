@@ -66,6 +66,7 @@ public static class RoutineProposals
         view.State.Members.TryGetValue(view.Self, out Member? known);
         if (known is null || known.Presence != MemberPresence.Alive) return new(view.Self, view.Report);
         long age = view.NowMs - memory.TouchedAtMs;
+        if (IsPositionAwaited(view, known)) return new(view.Self, view.Report);
         if (view.Report == known.Report) return age >= settings.TtlMs / 3 ? new(view.Self, view.Report) : null;
         bool onlyPositions = WithPositionsOf(view.Report, known.Report) == known.Report;
         return !onlyPositions || age >= settings.LoopWaitMs ? new(view.Self, view.Report) : null;
@@ -100,11 +101,18 @@ public static class RoutineProposals
         return why is null ? null : new(view.Self, restart.RequestIndex, why);
     }
 
+    /// <summary>Whether the leader has reported since this standby did that its primary is down. Its agent may wait for the standbys' positions.</summary>
+    private static bool IsPositionAwaited(NodeView view, Member known) =>
+        view.Report.Flushed is not null && view.State.Leadership is Led { Lease.Holder: var holder } && holder != view.Self
+        && view.State.Members.GetValueOrDefault(holder) is { Report.State: PostgresState.Crashed or PostgresState.Stopped } leader
+        && leader.LastTouchIndex > known.LastTouchIndex;
+
     private static MemberReport WithPositionsOf(MemberReport report, MemberReport other) => report with
     {
         WriteLsn = other.WriteLsn,
         ReceiveLsn = other.ReceiveLsn,
         ReplayLsn = other.ReplayLsn,
+        Flushed = report.Flushed is null ? null : other.Flushed ?? report.Flushed,
         ActionProgress = other.ActionProgress,
     };
 }

@@ -90,6 +90,12 @@ public sealed record StandbyServer(
     /// <summary>How far WAL was received of which recovery says that there is nothing in it to go on with; null when it does not say so.</summary>
     public Lsn? Refused { get; init; }
 
+    /// <summary>
+    /// Where the record at the replay position ends according to its headers, while <see cref="Refused"/> is set; the replay position itself when the headers
+    /// contradict each other. Null when the WAL could not be read.
+    /// </summary>
+    public Lsn? NextRecordEnd { get; init; }
+
     /// <summary>The segment of WAL that it needs and that whom it follows has removed; empty when nothing is known to be missing.</summary>
     public string MissingSegment { get; init; } = "";
 

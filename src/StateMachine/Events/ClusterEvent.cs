@@ -154,6 +154,14 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Follows { get; init; }
 
+    /// <summary>What the winner's agent knew about the past of its data. Left out for continuous data, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public DataContinuity Continuity { get; init; }
+
+    /// <summary>Where the winner's WAL leaves the last recorded timeline, if the winner is on a later one. Null otherwise, and left out then, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Lsn? ForkLsn { get; init; }
+
     /// <summary>Registered nodes with data that had not answered, by name.</summary>
     public ImmutableArray<NodeName> Unanswered { get; init; } = [];
 }

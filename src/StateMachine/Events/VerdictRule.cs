@@ -26,6 +26,9 @@ public readonly record struct VerdictRule(string Id)
     public static readonly VerdictRule Failsafe = new("election.failsafe");
     /// <summary>It may lack acknowledged commits; an operator can overrule this.</summary>
     public static readonly VerdictRule NotSynchronous = new("election.not-synchronous");
+
+    /// <summary>Its data has less WAL than it had before.</summary>
+    public static readonly VerdictRule Reverted = new("election.reverted");
     /// <summary>Too few of the synchronous set answered without being ahead of it.</summary>
     public static readonly VerdictRule NoQuorum = new("election.no-quorum");
     /// <summary>Its WAL does not grow out of the cluster's.</summary>

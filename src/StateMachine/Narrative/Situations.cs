@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
@@ -141,6 +142,7 @@ public static class Situations
             reasons.Add($"synchronous mode: only {EventSentences.Names([primary, .. set.Standbys.Select(static m => m.Node)])} can be elected{answers}; "
                 + "'failover --candidate NODE --accept-data-loss' overrules that, and may lose acknowledged commits");
         }
+        AddWaysOut(state, vacancy, reasons);
         if (state.Settings.Pause)
         {
             reasons.Add("the cluster is paused, so nobody stands by himself: resume it, or name who shall lead with 'failover --candidate'");
@@ -165,6 +167,19 @@ public static class Situations
             return verdict is null ? "" : $"; refused: {verdict.Reason}";
         }
         return "";
+    }
+
+    /// <summary>The commands with which an operator continues from data that may not lead by itself.</summary>
+    private static void AddWaysOut(ClusterState state, Vacancy vacancy, ImmutableArray<string>.Builder reasons)
+    {
+        Stand[] current = [.. vacancy.Stands.Values.Where(stand => Fitness.OffLineage(state, stand.Timeline, stand.History) is null)];
+        foreach (Stand stand in current.Where(stand => (Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null))
+            reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
+        if (current.Length == 0 && vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted))
+        {
+            reasons.Add("no candidate contains the last promotion. If no other copy will come back, 'patroni-raft remove' makes the cluster forget its "
+                + "history, and the remaining data is adopted; see \"Data that went back in time\" in docs/operations.md");
+        }
     }
 
     private static string Doing(ClusterState state, NodeName node)

@@ -43,12 +43,17 @@ internal static class StoryLoss
             member.Incarnation != Incarnation.None && data.GetValueOrDefault(member.Node) is var now && now != Incarnation.None && now != member.Incarnation;
         Lsn had = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.EndOfWal ?? default;
         bool isNewGroup = elected.Epoch.Generation != opening.FormerEpoch.Generation;
+        bool isReverted = elected.Continuity == DataContinuity.Reverted;
+        // WAL after a fork is not the former primary's, however far it goes.
+        had = elected.ForkLsn ?? had;
         NodeName[] vanished = [.. loss.Vanished.Where(node => node != elected.Winner).Distinct()];
         string unknown = isNewGroup ? "; the group was formed anew, and what primaries committed of which the lost group alone knew may be missing"
             : vanished.Length > 0 ? $"; {EventSentences.Names(vanished)} won before and vanished, and may have committed as primary without the log knowing it"
             : "";
-        if (unknown.Length == 0 && elected.Winner == former && !HasOtherData(new(former, loss.Data)))
-            return new(LossKind.Nothing, 0, opening.LastLeaderLsn, had, 0, $"{former} leads again with its own WAL, to {had}: nothing is lost");
+        bool mayLackOwnWal = isReverted || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
+        if (unknown.Length == 0 && elected.Winner == former && !mayLackOwnWal && !HasOtherData(new(former, loss.Data)))
+            return new(LossKind.Nothing, 0, opening.LastLeaderLsn, had, 0,
+                $"{former} leads again with its own WAL, to {had}: nothing is lost{Restarted(elected)}");
         long missing = Lsn.Lag(had, opening.LastLeaderLsn);
         if (unknown.Length == 0 && opening.ShutdownLsn.IsValid && had > opening.ShutdownLsn)
             return new(LossKind.Nothing, 0, opening.ShutdownLsn, had, 0,
@@ -58,16 +63,18 @@ internal static class StoryLoss
         SyncState set = vanished.Length > 0 ? loss.Set : opening.Sync;
         NodeName[] counted = isNewGroup || set.Leader is not { } primary ? []
             : [.. set.Standbys.Add(new(primary, set.LeaderIncarnation)).Where(member => !HasOtherData(member)).Select(static member => member.Node).Order()];
-        if (counted.Contains(elected.Winner) && elected.Winner != set.Leader)
+        if (counted.Contains(elected.Winner) && elected.Winner != set.Leader && !mayLackOwnWal)
         {
             (bool areEnough, string answers) = Answers(set.Quorum, counted, elected);
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
                 ? $"no commit that waited for the synchronous standbys ({Standbys(set)}): "
-                    + $"{elected.Winner} may lead only because it has all of them{answers}{Behind(missing, loss, had)}"
+                    + $"{elected.Winner} may lead only because it has all of them{answers}{Behind(missing, loss, had)}{Restarted(elected)}"
                 : $"commits that other standbys confirmed, and {elected.Winner} did not: it leads with WAL to {had}, without the answers that prove it to have "
                     + $"them all{answers}");
         }
-        string why = set.Leader is null ? "replication was asynchronous as far as the cluster manages it"
+        string why = isReverted ? $"the data of {elected.Winner} had gone back in time, and an operator accepted the loss"
+            : mayLackOwnWal ? $"{elected.Winner} is on a timeline that forks from the former primary's at {had}"
+            : set.Leader is null ? "replication was asynchronous as far as the cluster manages it"
             : set.Leader == elected.Winner || set.Standbys.Any(member => member.Node == elected.Winner)
                 ? $"the data of {elected.Winner} are not those that the synchronous set relied on"
                 : $"{elected.Winner} was no synchronous standby ({(set.Standbys.IsEmpty ? "there was none" : $"those were: {Standbys(set)}")})";
@@ -83,6 +90,11 @@ internal static class StoryLoss
     /// <summary>When the former primary could not commit any more: its own clock says so when its guard killed all of it, else the vacancy does.</summary>
     private static long End(EventRecord vacancy, FenceFacts? fence) =>
         fence is { Left: 0 } ? Math.Min(vacancy.UnixMs, fence.AtUnixMs + fence.SignalledMs) : vacancy.UnixMs;
+
+    /// <summary>The log cannot detect a snapshot that is newer than the member's last report.</summary>
+    private static string Restarted(LeaderElected elected) => elected.Continuity == DataContinuity.Restarted
+        ? $". {elected.Winner} was restarted before the election, so this assumes that its disk kept the WAL that it flushed after its last report"
+        : "";
 
     private static string Standbys(SyncState set) => EventSentences.Names(set.Standbys.Select(static member => member.Node));
 

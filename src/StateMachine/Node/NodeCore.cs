@@ -53,6 +53,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         LeaseKeeper lease = Prove(known, seen);
         SlotWatch slots = known.Slots.Observe(world.Slots, world.NowMs).Observe(server, world.Slots, world.NowMs);
         (ArmingChange Arming, ManagedMark Mark) found = world.IsBusy ? default : Judge(known, lease.Held, world, server);
+        WalPosition? missing = RevertRules.Missing(world);
         state = known = known with
         {
             Lease = lease,
@@ -64,6 +65,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
                 : known.WalArrived,
             Replayed = server is StandbyServer { ReplayLsn: var replayed } && replayed != known.Replayed.Lsn ? (replayed, seen.LookedMs) : known.Replayed,
             Replay = known.Replay.Observe(self, world.State, world.Data, server, seen.LookedMs, world.Remote),
+            Continuity = known.Continuity.Observe(world),
             Source = known.Source.Observe(world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, seen.LookedMs, seen.Contacts),
             // A primary reaches its standbys, which says nothing of a primary.
@@ -97,6 +99,10 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             // As of the last look: what came since then is not known yet.
             WalArrivedAfterMs = known.WalArrived.AfterMs + world.NowMs - seen.LookedMs,
             BadRecord = known.Replay.Reason,
+            MissingWal = missing,
+            HasStreamedSinceStart = known.Continuity.HasStreamed,
+            UnheardStandbys = known.Continuity.Unheard(world, seen.Clock),
+            ReportedAtMs = seen.Clock.TouchAtMs(self),
             ReplayedAtMs = known.Replayed.AtMs,
             Disks = known.Disks,
             SlotWatch = known.Slots,
@@ -109,7 +115,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Pledged = known.Pledged,
             IsDetached = known.Upstream is { Name: null, IsBeingSet: false },
             HasReported = world.State.Members.TryGetValue(self, out Member? member) && member.LastTouch.Proposer == proposer,
-            Report = NodeReport.Of(world, server, known),
+            Report = NodeReport.Of(world, server, known, isReverted: missing is not null),
         };
     }
 

@@ -19,7 +19,8 @@ internal static class NodeReport
     /// <param name="world">The look at the world.</param>
     /// <param name="server">The processes, with the upstream that is known.</param>
     /// <param name="known">What the node remembers.</param>
-    public static MemberReport Of(NodeView world, ServerView server, NodeState known)
+    /// <param name="isReverted">Whether the data has less WAL than it had.</param>
+    public static MemberReport Of(NodeView world, ServerView server, NodeState known, bool isReverted)
     {
         var data = world.Data as PresentData;
         MemberReport place = world.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
@@ -45,6 +46,8 @@ internal static class NodeReport
             WatchdogFailed = world.Report.WatchdogFailed || NodeDecisions.WhyUnguarded(world) is not null,
             TagsJson = TagsOf(world, known),
             Origin = known.Origin,
+            Flushed = RevertRules.Flushed(world, server),
+            IsReverted = isReverted,
             FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
         };
     }

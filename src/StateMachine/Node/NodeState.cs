@@ -49,6 +49,9 @@ public sealed record NodeState
     public (Lsn Lsn, long AtMs, long AfterMs) WalArrived { get; init; }
     /// <summary>How far the standby had replayed at the last look, and when it was first seen there.</summary>
     public (Lsn Lsn, long AtMs) Replayed { get; init; }
+    /// <summary>Whether the data could have been replaced without this agent seeing it.</summary>
+    public ContinuityTracker Continuity { get; init; } = ContinuityTracker.None;
+
     /// <summary>Whether recovery stands still over a bad record.</summary>
     public ReplayWatch Replay { get; init; } = ReplayWatch.None;
     /// <summary>Whether the upstream that refused this standby is back.</summary>
@@ -89,6 +92,7 @@ public sealed record NodeState
             ActionKind.Initialize => DataOrigin.Initialized,
             ActionKind.Clone => DataOrigin.Cloned,
             ActionKind.Rewind => DataOrigin.Rewound,
+            ActionKind.RenewIncarnation => DataOrigin.Unknown,
             _ => Origin,
         },
         // What came of one that failed only PostgreSQL can say. A changed configuration that could not be written leaves the upstream as it was.

@@ -69,6 +69,10 @@ internal static class Why
     public static readonly With<TimelineId, Lsn, NodeName> OtherFork = new("election.other-fork",
         "its history does not leave timeline {0} at {1}, as the promotion of {2} did");
     public static readonly With<long, Lsn, long> TooFarBehind = new("election.lag", "{0} bytes behind the former leader's {1}; maximum_lag_on_failover is {2}");
+    public static readonly Plain Reverted = new("election.reverted",
+        "its data went back in time: it has less WAL than it had before, so it was restored, reverted or truncated");
+    public static readonly With<TimelineId, Lsn> UnexplainedTimeline = new("election.unexplained-timeline",
+        "no recorded election explains its timeline {0}, which forks at {1}: it was promoted by hand, or follows a server that was");
     public static readonly Plain Fenced = new("election.fenced", "an operator fenced it");
     public static readonly Plain InMaintenance = new("election.maintenance", "it is in maintenance, and another can lead");
     public static readonly Plain FailedBefore = new("election.barred", "its promotion failed in this series of vacancies");
@@ -198,6 +202,8 @@ internal static class Why
     public static readonly With<NodeName, NodeName> SetIsPledged = new("sync.pledged",
         "{0} has disconnected because it finds {1} gone; the synchronous set stays until {1} renews or another leads.");
     public static readonly With<int, int> BlocksLater = new("level.blocks", "The feature level is {0}; commits that wait are reported from {1} on.");
+    public static readonly With<int, int> DataSafetyLater = new("level.data-safety", "The feature level is {0}; this command needs feature level {1}.");
+    public static readonly With<NodeName> AnotherReclones = new("member.reclone-turn", "{0} is being re-cloned, and only one member at a time may be.");
     public static readonly With<int, int> PledgesLater = new("level.pledges", "The feature level is {0}; standbys pledge to have disconnected from {1} on.");
     public static readonly With<NodeName, long, long> SignOfLife = new("pledge.sign-of-life", "{0} gave a sign of life at {1}, after {2}.");
     public static readonly Plain PledgesOff = new("pledge.off", "A failover that does not wait for the lease is off, or not possible now.");

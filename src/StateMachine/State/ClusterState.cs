@@ -73,6 +73,13 @@ public sealed record ClusterState
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<Promotion>? FormerLineage { get; init; }
+    /// <summary>
+    /// The election winners since the last recorded promotion, oldest first. Only they explain a timeline above the recorded one. Null when there is none, and
+    /// left out of snapshots then, as above.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<PendingPromotion>? PendingPromotions { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>
@@ -92,6 +99,9 @@ public sealed record ClusterState
 
     /// <summary>The open election, or null.</summary>
     [JsonIgnore] public Vacancy? Vacancy => (Leadership as Vacant)?.Vacancy;
+
+    /// <summary>The member that has the turn to remove its data and be cloned again, or null.</summary>
+    [JsonIgnore] public Member? Recloning => Members.Values.FirstOrDefault(static member => member.Reclones is not null);
 
     /// <summary>The newest recorded promotion, or null.</summary>
     [JsonIgnore] public Promotion? LatestPromotion => Lineage.IsEmpty ? null : Lineage[^1];

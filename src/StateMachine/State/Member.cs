@@ -36,6 +36,21 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ModeOrder? Fence { get; init; }
 
+    /// <summary>The highest WAL position that it has reported as flushed; null when it has reported none, and left out of snapshots then, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public HighWaterMark? HighWater { get; init; }
+
+    /// <summary>
+    /// The incarnation of its data that was seen on a timeline which no election explains; null otherwise, and left out of snapshots then, as above. A later
+    /// promotion can take the same timeline number at the same position, and PostgreSQL cannot tell the two apart.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Incarnation? PromotedByHand { get; init; }
+
+    /// <summary>The incarnation that it replaces while it has the turn to be re-cloned; null otherwise, and left out of snapshots then, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Incarnation? Reclones { get; init; }
+
     /// <summary>Whether an operator wants nobody to rely on it: neither clients nor commits.</summary>
     [JsonIgnore] public bool IsSetAside => Maintenance is not null || Fence is not null;
 
@@ -118,6 +133,14 @@ public sealed record MemberReport
     public int FeatureLevel { get; init; } = 1;
     /// <summary>How the running agent brought the present life of the data about; unknown when an earlier run of it did.</summary>
     public DataOrigin Origin { get; init; }
+
+    /// <summary>How far PostgreSQL has flushed WAL of the recorded timelines; null when that is not known, and always below feature level 7.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public WalPosition? Flushed { get; init; }
+
+    /// <summary>Whether the data has less WAL than the member is known to have had. Never set below feature level 7.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsReverted { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

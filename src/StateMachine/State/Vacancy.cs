@@ -71,7 +71,12 @@ public sealed record Stand(
     Lsn<ReplayEnd> ReplayLsn,
     int FailoverPriority,
     ImmutableArray<TimelineFork> History,
-    long Index);
+    long Index)
+{
+    /// <summary>What its agent knows about the past of the data. Left out of snapshots for continuous data, as programs of lower feature levels expect.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public DataContinuity Continuity { get; init; }
+}
 
 /// <summary>A node's refusal to stand.</summary>
 /// <param name="Node">Who declines.</param>
@@ -109,4 +114,6 @@ public enum VacancyReason
     StandbysDetached,
     /// <summary>An operator fenced the holder, and it stopped cleanly.</summary>
     Fenced,
+    /// <summary>The holder's data has less WAL than it had before: it was restored, reverted or truncated. From feature level 7 on.</summary>
+    DataReverted,
 }

@@ -7,6 +7,7 @@ using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -24,7 +25,7 @@ public sealed class ActionExecutorTests
         ulong system = (await primary.StatusAsync()).SystemIdentifier;
         await standby.StopAsync();
         await using LocalInstance local = Local(standby);
-        var remove = new RemoveDataAction(false) { ReplacedBy = Leader };
+        var remove = new RemoveDataAction(Permits.Remove) { ReplacedBy = Leader };
 
         Assert.NotNull(await RunAsync(local, remove, StateWith(primary, system + 1)));
         await primary.StopAsync(StopMode.Immediate);
@@ -91,7 +92,7 @@ public sealed class ActionExecutorTests
             Leadership = new Led(new(Leader, promotion.Epoch, 10_000, 9, default, true, false, default, [], []), promotion, true),
         };
         // The leader does not answer, and nothing is rewound.
-        Assert.NotNull(await RunAsync(local, new RewindAction(Leader), state));
+        Assert.NotNull(await RunAsync(local, new RewindAction(Leader, Permits.Rewind), state));
         Assert.True(File.Exists(Path.Combine(archive, waiting)), $"{waiting} is not archived");
         Directory.Delete(archive, recursive: true);
     }

@@ -3,6 +3,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -61,7 +62,7 @@ public sealed class AttachedDirectoryTests
         Directory.Delete(b.Settings.DataDir, recursive: true);
         CloneResult again = await CloneAsync(b, a);
         Assert.True(again is CloneResult.Done, again.ToString());
-        DataDirectory.Wipe(b.Settings, b.Controller.VerifyStopped()!, "test");
+        DataDirectory.Wipe(b.Settings, b.Controller.VerifyStopped()!, Permits.Remove);
         again = await CloneAsync(b, a);
         Assert.True(again is CloneResult.Done, again.ToString());
         await b.StartAsync(LaunchMode.Standby, a);

@@ -8,6 +8,7 @@ using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests;
 using Xunit;
 using Xunit.Abstractions;
 using PhysicalReplicationConnection = Npgsql.Replication.PhysicalReplicationConnection;
@@ -79,7 +80,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         done = Assert.IsType<CloneResult.Done>(
             await copy.Cloner.RunAsync(new(replica.AsSource() with { IsReplica = true }, copy.Controller.VerifyStopped()!) { Mark = newer }));
         Assert.Equal(older, FollowMarkFile.Read(copy.Settings.DataDir, new("c"), done.Incarnation));
-        DataDirectory.Wipe(copy.Settings, copy.Controller.VerifyStopped()!, "test");
+        DataDirectory.Wipe(copy.Settings, copy.Controller.VerifyStopped()!, Permits.Remove);
         // What a leader was once pointed to says nothing of what it writes.
         done = Assert.IsType<CloneResult.Done>(await copy.Cloner.RunAsync(new(replica.AsSource(), copy.Controller.VerifyStopped()!) { Mark = newer }));
         Assert.Equal(newer, FollowMarkFile.Read(copy.Settings.DataDir, new("c"), done.Incarnation));
@@ -206,7 +207,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         VerifiedStopped proof = await other.StopAsync();
         Assert.IsType<CloneResult.Refused>(await other.Cloner.RunAsync(new(primary.AsSource(), proof)));
         Assert.IsType<DirectoryState.Valid>(await DataDirectory.InspectAsync(other.Settings));
-        Assert.IsType<CloneResult.Failed>(await other.Cloner.RunAsync(new(primary.AsSource(), proof, "test", ExpectedSystemIdentifier: 1)));
+        Assert.IsType<CloneResult.Failed>(await other.Cloner.RunAsync(new(primary.AsSource(), proof, Permits.Remove, ExpectedSystemIdentifier: 1)));
         // A copy of the wrong cluster stays marked, so that nothing starts it.
         Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(other.Settings));
         // One that a method brings, as from a backup of before a major upgrade, makes room for the next method.

@@ -12,7 +12,7 @@ public sealed class OperatorRequestsTests
     {
         var requests = new OperatorRequests();
         requests.AskClone(fromLeader: true);
-        requests.Began(new RemoveDataAction(false));
+        requests.Began(new RemoveDataAction(Permits.Remove));
         requests.Ended(ActionKind.RemoveData, "a does not answer");
         Assert.True(requests.IsCloning);
         requests.Ended(ActionKind.StartStandby, null);

@@ -38,6 +38,41 @@ public sealed class AttachedDirectoriesTests : IDisposable
 
     private VerifiedStopped Proof => controller.VerifyStopped()!;
 
+    [Fact]
+    public void Directory_that_is_set_aside_stays_complete_and_is_never_pruned()
+    {
+        List<string> kept = [];
+        void MakeOwn()
+        {
+            Make();
+            Directory.Delete(Path.Combine(Space, "PG_14_202107181"), recursive: true);
+        }
+        for (int i = 0; i < 3; i++)
+        {
+            MakeOwn();
+            // The names have a resolution of one millisecond.
+            SpinWait.SpinUntil(() => !kept.Exists(path => path.EndsWith(FailedDirectories.Stamp(), StringComparison.Ordinal)));
+            kept.Add(KeptDirectories.SetAside(settings, Proof, Permits.SetAside));
+            Assert.All([settings.DataDir, Wal, Space], static place => Assert.Empty(Directory.EnumerateFileSystemEntries(place)));
+        }
+        MakeOwn();
+        Assert.Throws<IOException>(() => KeptDirectories.SetAside(settings, Proof, Permits.SetAside));
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
+
+        Assert.All(kept, static copy => Assert.True(File.Exists(Path.Combine(copy, "pg_wal", "000000010000000000000001"))));
+        Assert.All(kept, static copy => Assert.True(Directory.Exists(Path.Combine(copy, "pg_tblspc", "16384", "PG_15_202209061"))));
+    }
+
+    [Fact]
+    public void Nothing_is_moved_or_removed_without_the_matching_permit_or_beside_foreign_files()
+    {
+        Make();
+        Assert.Throws<InvalidOperationException>(() => DataDirectory.Wipe(settings, Proof, Permits.SetAside));
+        Assert.Throws<IOException>(() => DataDirectory.ClearForClone(settings, Proof));
+        Assert.Contains(Space, Assert.Throws<IOException>(() => KeptDirectories.SetAside(settings, Proof, Permits.SetAside)).Message);
+        Assert.True(File.Exists(Path.Combine(settings.DataDir, "pg_wal", "000000010000000000000001")));
+    }
+
     private static void Segment(string directory, ulong system, string name = "000000010000000000000001")
     {
         Directory.CreateDirectory(Path.Combine(directory, "archive_status"));
@@ -66,7 +101,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Make();
         AttachedDirectories.Learn(settings, System, 15);
         File.WriteAllText(Path.Combine(Wal, AttachedDirectories.ProbeName), "");
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.Empty(Directory.EnumerateFileSystemEntries(Wal));
         // What another major version keeps there stays.
         Assert.Equal(["PG_14_202107181"], Directory.EnumerateFileSystemEntries(Space).Select(Path.GetFileName));
@@ -82,7 +117,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         AttachedDirectories.Learn(settings, System, 15);
         Directory.Move(settings.DataDir, settings.DataDir + ".old");
         if (isMountPoint) Directory.CreateDirectory(settings.DataDir);
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.False(Directory.Exists(Wal));
         Assert.Equal(["PG_14_202107181"], Directory.EnumerateFileSystemEntries(Space).Select(Path.GetFileName));
         Assert.True(File.Exists(Path.Combine(Assert.Single(Directory.EnumerateDirectories(root, "wal.failed-*")), "000000010000000000000001")));
@@ -95,7 +130,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Segment(Wal, System);
         AttachedDirectories.Claim(settings, 15, Wal, [Space]);
         Assert.Equal([Space], AttachedDirectories.Read(settings).Select(static d => d.Path));
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.NotEmpty(Directory.EnumerateFiles(Wal));
     }
 
@@ -105,7 +140,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         AttachedDirectories.Claim(settings, 15, Wal, [Space]);
         Segment(Wal, 1);
         Directory.CreateDirectory(Path.Combine(Space, "PG_15_202209061"));
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.Empty(Directory.EnumerateFileSystemEntries(Wal));
         Assert.Empty(Directory.EnumerateFileSystemEntries(Space));
     }
@@ -118,7 +153,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Make();
         AttachedDirectories.Learn(settings, System, 15);
         File.WriteAllText(Path.Combine(Wal, stranger), "mine");
-        IOException refused = Assert.Throws<IOException>(() => DataDirectory.Wipe(settings, Proof, "test"));
+        IOException refused = Assert.Throws<IOException>(() => DataDirectory.Wipe(settings, Proof, Permits.Remove));
         Assert.Contains(stranger, refused.Message);
         Assert.Contains(Wal, refused.Message);
         Assert.True(File.Exists(Path.Combine(settings.DataDir, "PG_VERSION")));
@@ -135,7 +170,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         AttachedDirectories.Learn(settings, System, 15);
         Directory.Delete(settings.DataDir, recursive: true);
         Segment(Wal, 4711, "000000010000000000000002");
-        Assert.Contains("4711", Assert.Throws<IOException>(() => DataDirectory.Wipe(settings, Proof, "test")).Message);
+        Assert.Contains("4711", Assert.Throws<IOException>(() => DataDirectory.Wipe(settings, Proof, Permits.Remove)).Message);
         Assert.Equal(2, Directory.EnumerateFiles(Wal).Count());
     }
 
@@ -150,7 +185,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Directory.CreateDirectory(version + ".new");
         Directory.Delete(version, recursive: true);
         Directory.Move(version + ".new", version);
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.True(Directory.Exists(version));
     }
 
@@ -214,7 +249,7 @@ public sealed class AttachedDirectoriesTests : IDisposable
         Directory.CreateDirectory(settings.StateDirectory);
         File.WriteAllText(Path.Combine(settings.StateDirectory, AttachedDirectories.FileName), $"wal x 15 {Wal}\nwal 1 15 relative\ngarbage\n");
         Assert.Empty(AttachedDirectories.Read(settings));
-        DataDirectory.Wipe(settings, Proof, "test");
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.NotEmpty(Directory.EnumerateFiles(Wal));
     }
 }

@@ -176,7 +176,7 @@ public sealed class AdoptionTests
 
         Decision cleared = NodeDecisions.Decide(unused);
         Assert.Equal("init.superseded", cleared.Rule);
-        Assert.Equal(new RunAction(new RemoveDataAction(false)), Assert.Single(cleared.Effects));
+        Assert.Equal((DataTreatment.Remove, null), Permits.Of(Assert.IsType<RunAction>(Assert.Single(cleared.Effects)).Action));
         Assert.Equal("action.running", NodeDecisions.Decide(unused with { RunningAction = ActionKind.RemoveData }).Rule);
         Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(unused with { ShutdownRequested = true }).Effects));
         Assert.Empty(NodeDecisions.Decide(unused with { LastAction = new(ActionKind.RemoveData, false, "EBUSY", 1_100, "") }).Effects);

@@ -78,7 +78,7 @@ public sealed class FollowMarkTests
         AnotherIsRecorded();
         Decision decision = NodeDecisions.Decide(Stopped(first, 3));
         Assert.Equal("rejoin.clone", decision.Rule);
-        Assert.Equal(new RemoveDataAction(false) { ReplacedBy = B }, ActionOf<RemoveDataAction>(decision));
+        Assert.Equal((DataTreatment.SetAside, B), Permits.Of(ActionOf<RemoveDataAction>(decision)));
         Assert.Equal("rejoin.clone", NodeDecisions.Decide(Running(first, null, false, 3)).Rule);
     }
 

@@ -285,14 +285,14 @@ public sealed class OperatorDecisionTests
         NodeView asked = Replica(cluster) with { Request = NodeRequest.Reinitialize };
         FollowMark mark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State);
         Assert.Equal(new StopAction(false), ActionIn(asked));
-        Assert.Equal(new RemoveDataAction(false) { ReplacedBy = A }, ActionIn(asked with { Server = new ServerStopped() }));
+        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked with { Server = new ServerStopped() })));
         Assert.Equal(new CloneAction(new("c")) { Mark = mark, FromReplica = true }, ActionIn(asked with { Server = new ServerStopped(), Data = new NoData() }));
         Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
             ActionIn(asked with { Server = new ServerStopped(), Data = new NoData(), CloneFromLeader = true }));
         Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
             ActionIn(Replica(cluster) with { Server = new ServerStopped(), Data = new NoData(), CloneFromLeader = true }));
-        Assert.Equal(new RemoveDataAction(false) { ReplacedBy = A },
-            ActionIn(asked with { Server = new ServerStopped(), Data = new UnfinishedData(UnfinishedWork.Clone) }));
+        Assert.Equal((DataTreatment.Remove, A),
+            Permits.Of(ActionIn(asked with { Server = new ServerStopped(), Data = new UnfinishedData(UnfinishedWork.Clone) })));
 
         Refused(Leader(cluster) with { Request = NodeRequest.Reinitialize }, "I am the leader, can not reinitialize");
         cluster.Expire();

@@ -22,8 +22,8 @@ public sealed class ReplayWatchTests
         return cluster;
     }
 
-    private static StandbyServer Stuck(ulong receive = LeaderLsn, ulong replay = 5000) =>
-        new(new(1), new(receive), new(replay), A, false, []) { Refused = new(receive) };
+    private static StandbyServer Stuck(ulong receive = LeaderLsn, ulong replay = 5000, ulong length = 24) =>
+        new(new(1), new(receive), new(replay), A, false, []) { Refused = new(receive), NextRecordEnd = new(replay + length) };
 
     /// <summary>Looks every five seconds.</summary>
     private static ReplayWatch Looks(ClusterState state, int count, Func<int, StandbyServer> look, long everyMs = 5_000)
@@ -62,9 +62,10 @@ public sealed class ReplayWatchTests
     public void What_may_be_half_a_record_proves_nothing()
     {
         ClusterState state = Healthy().State;
-        Assert.Null(Looks(state, 1000, static _ => Stuck(receive: 5000 + ReplayWatch.MoreThanARecord - 1)).Reason);
-        Assert.NotNull(Looks(state, 1000, static _ => Stuck(receive: 5000 + ReplayWatch.MoreThanARecord)).Reason);
-        // All that the leader has is no half of anything, however little it is.
+        Assert.Null(Looks(state, 1000, static _ => Stuck(length: 1 << 30)).Reason);
+        Assert.Null(Looks(state, 1000, static _ => Stuck(receive: 5000 + 262_143, length: 262_144)).Reason);
+        Assert.Null(Looks(state, 1000, static _ => Stuck() with { NextRecordEnd = null }).Reason);
+        Assert.NotNull(Looks(state, 1000, static _ => Stuck(receive: 5000 + 262_144, length: 262_144)).Reason);
         Assert.NotNull(Looks(state, 1000, static _ => Stuck(replay: LeaderLsn - 24)).Reason);
     }
 
@@ -75,7 +76,7 @@ public sealed class ReplayWatchTests
         TestCluster cluster = Following();
         ReplayWatch watch = Looks(cluster.State, 20, static _ => Stuck());
         Assert.NotNull(watch.Reason);
-        Assert.Null(Looks(cluster.State, 1000, static _ => Stuck(replay: LeaderLsn - 24)).Reason);
+        Assert.Null(Looks(cluster.State, 1000, static _ => Stuck(replay: LeaderLsn - 24, length: 25)).Reason);
         // Nobody is cloned for it there: with the verdict one that has stopped would never be started again.
         Assert.Null(watch.Observe(B, cluster.State, Data, new ServerStopped(), 200_000).Reason);
     }

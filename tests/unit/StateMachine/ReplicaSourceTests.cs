@@ -91,15 +91,12 @@ public sealed class ReplicaSourceTests
     public void A_method_that_keeps_data_finds_them()
     {
         TestCluster cluster = Cluster();
-        var keeps = new NodeTraits { ClonesOverData = true, RemoveDataOnDivergedTimelines = true, UsePgRewind = false };
-        Assert.Equal(new RemoveDataAction(false) { ReplacedBy = A }, ActionIn(View(cluster, Crashed, keeps with { ClonesOverData = false })));
-        foreach (DataView data in new DataView[] { Crashed, new UnfinishedData(UnfinishedWork.Clone) })
-        {
-            CloneAction clone = Assert.IsType<CloneAction>(ActionIn(View(cluster, data, keeps)));
-            Assert.Equal((A, true), (clone.Source, clone.OverData));
-        }
+        var keeps = new NodeTraits { ClonesOverData = true };
+        CloneAction clone = Assert.IsType<CloneAction>(ActionIn(View(cluster, new UnfinishedData(UnfinishedWork.Clone), keeps)));
+        Assert.Equal((A, DataTreatment.Remove), (clone.Source, clone.OverData?.Treatment));
         NodeView asked = View(cluster, Crashed, keeps) with { Request = NodeRequest.Reinitialize };
-        Assert.True(Assert.IsType<CloneAction>(ActionIn(asked)).OverData);
+        Assert.NotNull(Assert.IsType<CloneAction>(ActionIn(asked)).OverData);
+        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked with { Traits = new() })));
         // Who wants the leader's own data wants a base backup, which needs an empty directory.
         Assert.IsType<RemoveDataAction>(ActionIn(asked with { CloneFromLeader = true }));
         Assert.IsType<RemoveDataAction>(ActionIn(View(cluster, new UnfinishedData(UnfinishedWork.Initialization), keeps)));

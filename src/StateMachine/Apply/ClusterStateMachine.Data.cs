@@ -1,0 +1,74 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Apply;
+
+/// <content>What the log remembers about the members' data: high-water marks, pending promotions, and the turn to be re-cloned.</content>
+public static partial class ClusterStateMachine
+{
+    private const int PendingPromotionCapacity = 100;
+
+    /// <summary>The member's high-water mark after a report.</summary>
+    private static HighWaterMark? HighWaterAfter(ClusterState state, HighWaterMark? mark, MemberReport report)
+    {
+        if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
+        if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
+        if (report.Role == PostgresRole.Primary) return mark with { IsOverwritten = mark.IsOverwritten || flushed.Timeline == mark.Position.Timeline };
+        // A new incarnation that has all of the leader's WAL is complete, even if the old mark lies beyond that WAL.
+        bool hasCaughtUp = state.Leadership is Led led && report.Incarnation != mark.Incarnation && report.ReplicationState == "streaming"
+            && flushed.Timeline == led.Promotion.Timeline && flushed.Lsn >= led.Lease.KnownLsn;
+        return hasCaughtUp ? new(flushed, report.Incarnation) : mark;
+    }
+
+    private static void ChangeMember(ApplyContext context, NodeName node, Func<Member, Member> change)
+    {
+        if (context.State.FeatureLevel < DataSafetyLevel || !context.State.Members.TryGetValue(node, out Member? member)) return;
+        context.State = context.State with { Members = context.State.Members.SetItem(node, change(member)) };
+    }
+
+    /// <summary>
+    /// The cluster continues from the winner's data. The winner's mark is therefore the WAL that it won with, also if an operator accepted less than it had.
+    /// </summary>
+    private static void NoteWinner(ApplyContext context, Stand winner)
+    {
+        WalPosition end = new(winner.Timeline, winner.EndOfWal);
+        ChangeMember(context, winner.Node, member => member with { HighWater = new(end, winner.Incarnation), PromotedByHand = null });
+        if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(winner.Node, end));
+    }
+
+    private static void AddPendingPromotion(ApplyContext context, PendingPromotion pending)
+    {
+        ImmutableArray<PendingPromotion> known = context.State.PendingPromotions ?? [];
+        if (context.State.FeatureLevel < DataSafetyLevel || known.Contains(pending)) return;
+        context.State = context.State with { PendingPromotions = Bounded(known.Add(pending), PendingPromotionCapacity) };
+    }
+
+    /// <summary>Gives a member the turn to remove its data, unless another member has the turn.</summary>
+    private static Outcome ClaimReclone(ApplyContext context, ClaimReclone c)
+    {
+        ClusterState state = context.State;
+        if (state.FeatureLevel < DataSafetyLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.DataSafetyLater.Of(state.FeatureLevel, DataSafetyLevel));
+        if (!state.Members.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(c.Node));
+        if (state.Recloning is { } other && other.Name != c.Node) return context.Reject(OutcomeCode.RequestConflict, Why.AnotherReclones.Of(other.Name));
+        ChangeMember(context, c.Node, member => member with { Reclones = c.Incarnation });
+        return context.Accept();
+    }
+
+    /// <summary>The turn ends when the member runs on a new copy, or streams with the old one after all.</summary>
+    private static Incarnation? ReclonesAfter(Incarnation? replaced, MemberReport report) =>
+        report.State == PostgresState.Running && (report.Incarnation != replaced || report.ReplicationState == "streaming"
+            || report.Role == PostgresRole.Primary)
+            ? null
+            : replaced;
+
+    private static void ForgetData(ApplyContext context) => context.State = context.State with
+    {
+        PendingPromotions = null,
+        Members = context.State.Members.ToImmutableSortedDictionary(
+            static pair => pair.Key, static pair => pair.Value with { HighWater = null, PromotedByHand = null, Reclones = null }),
+    };
+}

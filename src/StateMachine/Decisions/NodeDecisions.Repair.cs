@@ -1,0 +1,82 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
+
+/// <content>Rewinds or replaces the data of a replica that cannot follow its leader, as far as <see cref="DataPermits"/> allows it.</content>
+public static partial class NodeDecisions
+{
+    private static Decision Diverged(NodeView view, Led led, string reason)
+    {
+        if (view.Data is not PresentData { NeverConsistent: true }) return Repair(view, led, DataDefect.Diverged, reason, canRewind: true);
+        return Repair(view, led, DataDefect.OwnLeftovers,
+            $"{reason}; the data were copied here and have not become consistent since, which pg_rewind cannot work with");
+    }
+
+    /// <summary>Nothing is stopped or replaced in pause, and nothing is replaced before the leader has answered: its data may be the only other copy.</summary>
+    private static Decision Repair(NodeView view, Led led, DataDefect defect, string reason, bool canRewind = false)
+    {
+        DataVerdict verdict = DataPermits.Judge(view, defect, reason, canRewind);
+        bool rewinds = verdict is DataVerdict.Granted { Permit.Treatment: DataTreatment.Rewind };
+        bool replaces = !rewinds && verdict is not DataVerdict.Kept;
+        if (view.State.Settings.Pause && (replaces || view.Server is not ServerStopped)) return InPause(reason);
+        if (replaces && IsSilent(view.State, led.Lease.Holder))
+            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; it is cloned anew as soon as {led.Lease.Holder} reports again");
+        if (view.Server is not ServerStopped)
+        {
+            return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
+                $"{reason}; PostgreSQL stops to be {(replaces ? "cloned anew" : "rewound")}", new RunAction(new StopAction(false)));
+        }
+        if (replaces && canRewind && FailedHere(view, ActionKind.Rewind)) reason = $"pg_rewind failed: {view.LastAction!.Reason}";
+        return verdict switch
+        {
+            DataVerdict.Granted { Permit: var permit } => rewinds ? Rewind(view, led, permit) : Replace(view, led.Lease.Holder, permit, reason),
+            DataVerdict.NeedsTurn turn => AwaitTurn(view, turn.Holder, reason),
+            _ => Decision.Wait(NodeRule.RejoinDiverged, $"{reason}; {((DataVerdict.Kept)verdict).Why}, so the data is kept; {HowToReclone(view)}"),
+        };
+    }
+
+    private static Decision Rewind(NodeView view, Led led, DataPermit permit)
+    {
+        if (TooSoonHere(view, ActionKind.Rewind))
+        {
+            return Decision.Wait(NodeRule.RejoinRewindFailed, $"pg_rewind failed: {WhyLater(view, ActionKind.Rewind)}. The data is kept, because "
+                + $"remove_data_directory_on_rewind_failure is off; {HowToReclone(view)}");
+        }
+        if (!led.Checkpointed)
+            return Decision.Wait(NodeRule.RejoinWaitCheckpoint, $"{permit.Reason}; waiting for the first checkpoint of {led.Lease.Holder} before pg_rewind");
+        return Decision.Do(NodeRule.RejoinRewind, permit.Reason,
+            new RunAction(new RewindAction(led.Lease.Holder, permit) { Mark = FollowMark.Of(led.Promotion, view.State) }));
+    }
+
+    private static Decision Replace(NodeView view, NodeName leader, DataPermit permit, string reason)
+    {
+        bool setsAside = permit.Treatment == DataTreatment.SetAside;
+        if (!setsAside && CloneOverData(view, permit) is { } over)
+        {
+            return TooSoonHere(view, ActionKind.Clone)
+                ? Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {WhyLater(view, ActionKind.Clone)}")
+                : Decision.Do(NodeRule.RejoinClone, $"{reason}; it is cloned anew, over what is there", new RunAction(over));
+        }
+        if (TooSoon(view, ActionKind.RemoveData))
+            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {AttemptsOf(view, ActionKind.RemoveData)!.Reason}; {HowToReclone(view)}");
+        return Decision.Do(NodeRule.RejoinClone,
+            setsAside ? $"{reason}; the data directory is kept under a name that ends with .kept-TIMESTAMP, and the member is cloned anew" : $"{reason}; it is cloned anew",
+            new RunAction(new RemoveDataAction(permit) { ReplacedBy = leader }));
+    }
+
+    private static Decision AwaitTurn(NodeView view, NodeName? holder, string reason) => holder is null
+        ? Decision.Do(NodeRule.RejoinTurn, $"{reason}; it is cloned anew",
+            new Propose(new ClaimReclone(view.Self, (view.Data as PresentData)?.Incarnation ?? default)))
+        : Decision.Wait(NodeRule.RejoinTurn, holder == view.Self
+            ? $"{reason}; it is cloned anew as soon as it reaches the Raft group"
+            : $"{reason}; it is cloned anew when {holder} runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
+
+    /// <summary>The permit for a case in which <see cref="DataPermits.Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
+    private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) => ((DataVerdict.Granted)DataPermits.Judge(view, defect, reason)).Permit;
+
+    private static string HowToReclone(NodeView view) => $"to discard the data and clone it now, run: patroni-raft reinit CLUSTER {view.Self}";
+
+    private static Decision InPause(string reason) => Decision.Wait(NodeRule.PauseDiverged, $"{reason}; nothing is done about it before the cluster is resumed");
+}

@@ -1,0 +1,54 @@
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
+
+/// <content>Data that went back in time never leads by itself.</content>
+public static partial class NodeDecisions
+{
+    /// <summary>How long a new agent waits for the standbys' positions before it restarts a crashed primary in place.</summary>
+    private const long StandbyReportsMs = 5_000;
+
+    private static Decision? WhenReverted(NodeView view)
+    {
+        if (view.MissingWal is not { } missing || view.Data is not PresentData data) return null;
+        // In pause the operator may still be copying files, and the primary is the operator's business.
+        if (view.State.Settings.Pause && (view.Server is ServerStopped || view.State.Leader == view.Self)) return null;
+        string reason = RevertRules.Describe(view, missing);
+        if (view.State.Lease is { } lease && lease.Holder == view.Self)
+        {
+            if (lease.Epoch.Generation != view.State.Generation) return null;
+            // A clean stop would write a checkpoint, and the standbys could receive it.
+            return view.Server is ServerStopped
+                ? Release(view, lease, VacancyReason.DataReverted, reason)
+                : Decision.Do(NodeRule.RevertedFence, $"{reason}; PostgreSQL is stopped so that an election can choose a complete copy", new Fence());
+        }
+        // The synchronous set names incarnations. With a new one the member has to prove again that it has every acknowledged commit. It must get the new
+        // one before it streams: once it has passed its mark, nothing shows that it lacks the commits after its last report.
+        bool isKnownIncarnation = view.State.Members.GetValueOrDefault(view.Self)?.HighWater?.Incarnation == data.Incarnation
+            || view.State.Sync.Covers(view.Self, data.Incarnation);
+        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.ShutdownRequested || view.Request == NodeRequest.Reinitialize) return null;
+        return TooSoon(view, ActionKind.RenewIncarnation)
+            ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording that in the data directory failed: {WhyLater(view, ActionKind.RenewIncarnation)}")
+            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; it no longer counts as a synchronous standby", new RunAction(new RenewIncarnationAction()));
+    }
+
+    /// <summary>
+    /// A primary's data may have been reverted while its agent was down, to a snapshot that is newer than the last reports in the log. The standbys still
+    /// have the missing WAL, so a new agent waits briefly for their positions.
+    /// </summary>
+    private static Decision? AwaitStandbyReports(NodeView view) =>
+        view.UnheardStandbys is { } unheard && view.NowMs - unheard.SinceMs < StandbyReportsMs
+            ? Decision.Wait(NodeRule.LeaderAwaitStandbys,
+                $"waiting up to {StandbyReportsMs / 1000} s for the WAL position of {unheard.First} before the primary is restarted in place")
+            : null;
+
+    /// <summary>What the status says about a member that lacks WAL, whatever it is doing meanwhile.</summary>
+    private static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
+    {
+        { Leader: { } leader } when leader != view.Self => "; it cannot be elected until it has caught up",
+        { Leader: not null } => "; it gives up leadership as soon as the cluster is not paused",
+        _ when missing.Timeline > ((PresentData)view.Data).WalEnd!.Timeline => "; it lacks the last promotion and cannot be elected; see patroni-raft explain",
+        _ => $"; to promote it anyway, run: patroni-raft failover --candidate {view.Self} --accept-data-loss",
+    };
+}

@@ -1,0 +1,56 @@
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Decisions;
+
+/// <summary>Detects data that went back in time, by comparing the WAL on disk with the positions that the Raft log remembers.</summary>
+public static class RevertRules
+{
+    /// <summary>The position that this member is known to have had and no longer has, or null.</summary>
+    /// <param name="view">The node's view.</param>
+    public static WalPosition? Missing(NodeView view)
+    {
+        ClusterState state = view.State;
+        // A standby cluster fetches missing WAL from its remote primary again. The check applies when the cluster is promoted.
+        if (!view.StateIsCurrent || state.IsStandbyCluster || view.Data is not PresentData { WalEnd: { } end } data
+            || data.SystemIdentifier != state.SystemIdentifier) return null;
+        if (state.Members.GetValueOrDefault(view.Self)?.HighWater is { } own && own.IsMissedBy(end)) return own.Position;
+        // A primary sends only flushed WAL, so it had everything that a standby received on its timeline. A running primary is not judged by this, because a
+        // standby's report can be newer than the last look at the primary.
+        if (state.Leadership is Elected || state.LatestPromotion is not { } latest || latest.Node != view.Self
+            || !(data.IsStandby || view.Server is ServerStopped)) return null;
+        foreach ((_, Member member) in state.Members)
+        {
+            if (member.HighWater?.Position is { } received && received.Timeline == latest.Timeline && end.IsBefore(received)) return received;
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// The flushed position that the member reports, or null. Only PostgreSQL's own answer counts, and only for WAL of the recorded timelines.
+    /// </summary>
+    internal static WalPosition? Flushed(NodeView view, ServerView server)
+    {
+        ClusterState state = view.State;
+        if (state.FeatureLevel < ClusterStateMachine.DataSafetyLevel || view.Data is not PresentData data || state.LatestPromotion is not { } latest
+            || data.SystemIdentifier != state.SystemIdentifier) return null;
+        return server switch
+        {
+            PrimaryServer primary when latest.Node == view.Self && primary.Timeline == latest.Timeline => data.WalEnd,
+            StandbyServer { EndOfWal.IsValid: true } standby when NodeDecisions.IsOfKnownOrigin(state, view.FollowMark, data, server) =>
+                new(standby.Timeline, standby.ReachedLsn),
+            _ => null,
+        };
+    }
+
+    /// <summary>Whether the member ran as a primary on reverted data, so that its WAL differs from the cluster's at the same LSNs.</summary>
+    internal static bool IsOverwritten(NodeView view) =>
+        view.State.Members.GetValueOrDefault(view.Self)?.HighWater is { IsOverwritten: true } mark
+        && view.Data is PresentData data && data.Incarnation == mark.Incarnation;
+
+    /// <summary>One sentence about <see cref="NodeView.MissingWal"/>.</summary>
+    internal static string Describe(NodeView view, WalPosition missing) => IsOverwritten(view)
+        ? $"the data of {view.Self} went back in time: it had WAL up to {missing}, and then ran as a primary from an earlier position"
+        : $"the data of {view.Self} went back in time (restored, reverted or truncated): it had WAL up to {missing}, and now has less";
+}

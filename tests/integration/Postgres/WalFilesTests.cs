@@ -1,0 +1,67 @@
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Postgres;
+
+/// <summary>The headers in pg_wal, compared with what a real server says about its WAL.</summary>
+public sealed class WalFilesTests
+{
+    private static async Task<Lsn> LsnAsync(TestInstance server, string expression) => Lsn.Parse((string)(await server.SqlAsync($"SELECT ({expression})::text"))!);
+
+    /// <summary>Writes one record of about that size and returns its end. The commit after it flushes it.</summary>
+    private static Task<Lsn> WriteAsync(TestInstance server, int bytes) => LsnAsync(server, $"pg_logical_emit_message(true, 'test', repeat('x', {bytes}))");
+
+    /// <summary>Zeroes the segment from a position on, as if that WAL had never been written.</summary>
+    private static void Truncate(TestInstance server, ControlData control, Lsn from)
+    {
+        using FileStream file = File.OpenWrite(
+            Path.Combine(server.Settings.DataDir, "pg_wal", Divergence.SegmentName(control.CheckpointTimeline, from, control.WalSegmentSizeBytes)));
+        file.SetLength((long)(from.Value % (ulong)control.WalSegmentSizeBytes));
+        file.SetLength(control.WalSegmentSizeBytes);
+    }
+
+    [Fact]
+    public async Task End_of_the_files_is_the_flush_position_and_shows_a_truncation()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        ControlData control = await server.ControlAsync();
+        var wal = new WalFiles(server.Settings.DataDir, control);
+        var random = new Random(1);
+        for (int i = 0; i < 300; i++)
+        {
+            await WriteAsync(server, random.Next(i % 10 == 0 ? 300_000 : 300));
+            if (i % 100 == 50) await server.SqlAsync("SELECT pg_switch_wal()");
+            Lsn flushed = await LsnAsync(server, "pg_current_wal_flush_lsn()");
+            Assert.InRange(wal.EndAfter(control.CheckpointLocation)!.Value.Value, flushed.Value, (await LsnAsync(server, "pg_current_wal_insert_lsn()")).Value);
+        }
+
+        Lsn earlier = await WriteAsync(server, 100), last = await WriteAsync(server, 100);
+        await server.StopAsync(StopMode.Immediate);
+        Assert.True(wal.EndAfter(control.CheckpointLocation) >= last);
+        Truncate(server, control, earlier);
+        Assert.Equal(earlier, wal.EndAfter(control.CheckpointLocation));
+    }
+
+    [Fact]
+    public async Task Incomplete_large_record_ends_beyond_what_was_received()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        ControlData control = await server.ControlAsync();
+        var wal = new WalFiles(server.Settings.DataDir, control);
+        // It spans two segments. A standby's replay position is the end of the record before it.
+        string[] bounds = ((string)(await server.SqlAsync(
+            "SELECT pg_logical_emit_message(true, 'a', 'x') || ' ' || pg_logical_emit_message(true, 'a', repeat('x', 20000000))"))!).Split(' ');
+        Lsn start = Lsn.Parse(bounds[0]), end = Lsn.Parse(bounds[1]), received = new((end.Value - 100_000) / 8192 * 8192);
+        await server.StopAsync(StopMode.Immediate);
+        Truncate(server, control, received);
+
+        Assert.InRange(wal.EndOfNextRecord(start, received)!.Value.Value, end.Value - 7, end.Value);
+        Assert.Equal(received, wal.EndAfter(control.CheckpointLocation));
+        // Read from the middle of the record, its content is a length that the page headers contradict.
+        Lsn inside = new(start.Value + 1000);
+        Assert.Equal(inside, wal.EndOfNextRecord(inside, received));
+    }
+}

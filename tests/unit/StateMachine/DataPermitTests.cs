@@ -1,0 +1,119 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>A data directory is rewound or removed only with permission and with evidence.</summary>
+public sealed class DataPermitTests
+{
+    private static readonly NodeName A = new("a"), C = new("c");
+
+    /// <summary>b has left timeline 1 at 0/3E8.</summary>
+    private static TestCluster AfterFailover()
+    {
+        TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
+        cluster.Expire();
+        cluster.Accept(cluster.Decline("c"));
+        cluster.Accept(cluster.Stand("b", 1000));
+        cluster.Promote(2, 1, 1000);
+        cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, new("b"), new(1100)));
+        return cluster;
+    }
+
+    private static NodeView View(TestCluster cluster, NodeName self, uint timeline, NodeTraits traits)
+    {
+        var data = new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(timeline), false, false, new(2000));
+        NodeView view = cluster.View(self, null, data);
+        return view with { Traits = traits, ReportedAtMs = view.NowMs };
+    }
+
+    /// <summary>What is done to the files, after the turn has been claimed if one is needed; null when they stay where they are.</summary>
+    private static DataTreatment? Treatment(TestCluster cluster, NodeView view) => NodeDecisions.Decide(view with { State = cluster.State }).Effects switch
+    {
+        [Propose { Command: ClaimReclone claim }] => cluster.Do(claim).IsAccepted ? Treatment(cluster, view) : null,
+        [RunAction { Action: RewindAction rewind }] => rewind.Permit.Treatment,
+        [RunAction { Action: RemoveDataAction remove }] => remove.Permit.Treatment,
+        [RunAction { Action: CloneAction clone }] => clone.OverData?.Treatment,
+        _ => null,
+    };
+
+    [Theory]
+    [InlineData(1u, true, false, DataTreatment.Rewind)]
+    [InlineData(1u, false, true, DataTreatment.Remove)]
+    [InlineData(1u, false, false, null)]
+    // On the leader's own timeline, perhaps ahead of it, and on a timeline that nobody recorded.
+    [InlineData(2u, true, true, DataTreatment.SetAside)]
+    [InlineData(2u, false, true, DataTreatment.SetAside)]
+    [InlineData(3u, true, true, DataTreatment.SetAside)]
+    [InlineData(3u, false, false, null)]
+    public void Diverged_data_needs_a_setting_and_a_recorded_promotion(uint timeline, bool rewinds, bool removes, DataTreatment? expected)
+    {
+        TestCluster cluster = AfterFailover();
+        NodeTraits traits = new() { UsePgRewind = rewinds, RemoveDataOnDivergedTimelines = removes };
+        Assert.Equal(expected, Treatment(cluster, View(cluster, A, timeline, traits)));
+        Assert.Equal(expected, Treatment(cluster, View(cluster, A, timeline, traits with { ClonesOverData = true })));
+    }
+
+    [Theory]
+    [InlineData(true, DataTreatment.Remove)]
+    [InlineData(false, null)]
+    public void Failed_rewind_removes_the_data_only_with_its_own_setting(bool removes, DataTreatment? expected)
+    {
+        TestCluster cluster = AfterFailover();
+        NodeView view = View(cluster, A, 1, new() { RemoveDataOnRewindFailure = removes, RemoveDataOnDivergedTimelines = true });
+        view = view with { LastAction = new(ActionKind.Rewind, false, "no privilege", view.NowMs, NodeDecisions.ContextOf(cluster.State)) };
+        Assert.Equal(expected, Treatment(cluster, view));
+    }
+
+    [Fact]
+    public void Bad_record_is_no_evidence_whatever_is_configured()
+    {
+        TestCluster cluster = AfterFailover();
+        NodeTraits traits = new() { RemoveDataOnRewindFailure = true, RemoveDataOnDivergedTimelines = true, ClonesOverData = true };
+        Assert.Equal(DataTreatment.SetAside, Treatment(cluster, View(cluster, A, 1, traits) with { BadRecord = "recovery stops" }));
+    }
+
+    [Fact]
+    public void One_member_at_a_time_removes_its_data()
+    {
+        TestCluster cluster = AfterFailover();
+        NodeTraits traits = new() { UsePgRewind = false, RemoveDataOnDivergedTimelines = true };
+        NodeView first = View(cluster, A, 1, traits), second = View(cluster, C, 1, traits);
+        Assert.Equal(DataTreatment.Remove, Treatment(cluster, first));
+        Assert.Null(Treatment(cluster, second));
+        cluster.Refuse(OutcomeCode.RequestConflict, new ClaimReclone(C, TestCluster.Data("c")));
+        // A member that has not heard of its own reports for a while may have lost the turn.
+        Assert.Null(Treatment(cluster, first with { ReportedAtMs = 0 }));
+
+        cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { State = PostgresState.CreatingReplica, Incarnation = default }));
+        Assert.Null(Treatment(cluster, second));
+        cluster.Touch("a", new(77));
+        Assert.Equal(DataTreatment.Remove, Treatment(cluster, second));
+
+        cluster.Silence("c");
+        Assert.Null(cluster.State.Recloning);
+    }
+
+    [Fact]
+    public void Crashed_primary_whose_files_end_before_the_fork_follows_without_a_rewind()
+    {
+        TestCluster cluster = AfterFailover();
+        NodeView view = View(cluster, A, 1, new() { UsePgRewind = false });
+        string? Rule(ulong end) =>
+            NodeDecisions.Decide(view with { Data = (PresentData)view.Data with { ControlLsn = new(500), WalEnd = new(new(1), new(end)) } }).Rule;
+        Assert.Equal(("follow.start", "rejoin.diverged"), (Rule(1000), Rule(1008)));
+    }
+
+    [Fact]
+    public void Permit_covers_one_treatment_of_one_incarnation()
+    {
+        TestCluster cluster = AfterFailover();
+        DataPermit permit = Assert.IsType<DataVerdict.Granted>(DataPermits.Judge(View(cluster, A, 1, new()), DataDefect.Unexplained, "test")).Permit;
+        permit.Require(DataTreatment.SetAside, TestCluster.Data("a"));
+        Assert.Throws<InvalidOperationException>(() => permit.Require(DataTreatment.Remove, TestCluster.Data("a")));
+        Assert.Throws<InvalidOperationException>(() => permit.Require(DataTreatment.SetAside, new Incarnation(77)));
+    }
+}
