@@ -169,6 +169,17 @@ internal sealed class AbstractLog(World world)
         return result.Outcome;
     }
 
+    /// <summary>The history as if no member's data had changed.</summary>
+    private static ClusterState WithoutReverts(ClusterState state) => state with
+    {
+        Events = [.. state.Events.Select(static record => record.Event switch
+        {
+            LeaderElected elected => record with { Event = elected with { Continuity = default, ForkLsn = null } },
+            MemberChanged changed => record with { Event = changed with { Incarnation = default } },
+            _ => record,
+        })],
+    };
+
     /// <summary>Commands that a broken rule would let through, changed so that the rule is satisfied.</summary>
     private Command Unchecked(Command command, ClusterState before) => (world.Options.Mutation, command) switch
     {
@@ -196,6 +207,11 @@ internal sealed class AbstractLog(World world)
             Mutation.TopologyNotEnforced when election => before with { FailsafeTopology = before.FailsafeTopology.Clear() },
             Mutation.FenceNotAsked when election => before with { Members = WithFences(before.Members, static _ => null) },
             Mutation.OtherDataCounted when election => before with { Sync = WithPresentData(before) },
+            Mutation.HandPromotionElected when election && before.Vacancy is not null => before with
+            {
+                PendingPromotions = [new(default, null)],
+                Members = before.Members.SetItems(before.Members.Select(static pair => KeyValuePair.Create(pair.Key, pair.Value with { PromotedByHand = null }))),
+            },
             Mutation.LineageCheckOff when election => before with { Lineage = [] },
             Mutation.UnboundedLeaseExpired when envelope.Command is ExpireLeader && before.Lease is { Unbounded: true } lease =>
                 before with { Leadership = Replace(before.Leadership, lease with { Unbounded = false }) },
@@ -209,6 +225,7 @@ internal sealed class AbstractLog(World world)
         ApplyResult result = ClusterStateMachine.Apply(shown, envelope, nextIndex);
         if (world.Options.Mutation == Mutation.SetResetAtElection && result.State.Leadership is Elected && before.Leadership is not Elected)
             return result with { State = result.State with { Sync = SyncState.None } };
+        if (world.Options.Mutation == Mutation.RevertUnexplained) return result with { State = WithoutReverts(result.State) };
         if (ReferenceEquals(shown, before)) return result;
         if (!result.Outcome.IsAccepted) return ClusterStateMachine.Apply(before, envelope, nextIndex);
         if (envelope.Command is PledgeDetached) return result with { State = result.State with { Sync = before.Sync, Members = before.Members } };

@@ -29,7 +29,8 @@ internal sealed class ActionSteps(World world, SimNode node)
         CopySlotsAction copy => CopySlots(copy),
         RewindAction rewind => Rewind(rewind.Leader, rewind.Mark),
         CloneAction clone => Clone(clone),
-        RemoveDataAction remove => RemoveData(remove.ReplacedBy),
+        RemoveDataAction remove => RemoveData(remove),
+        RenewIncarnationAction => RenewIncarnation(),
         _ => throw new InvalidOperationException($"{action.Kind} has no executor."),
     };
 
@@ -80,6 +81,7 @@ internal sealed class ActionSteps(World world, SimNode node)
             yield break;
         }
         bool dies = world.StepFails();
+        if (asPrimary) DataOracle.CheckStartsWritable(node);
         if (asPrimary) Pg.IsManaged = true;
         if (asPrimary) Pg.Awaited.Write(node.Core.State.FeedStandbys);
         Pg.Launch(asPrimary, upstream);
@@ -223,18 +225,34 @@ internal sealed class ActionSteps(World world, SimNode node)
         foreach (int pause in Start(false, copy.Leader, null)) yield return pause;
     }
 
-    private IEnumerable<int> RemoveData(NodeName? replacedBy)
+    private bool IsAsked => node.LastDecision?.Rule == NodeRule.All["operator.reinitialize"];
+
+    private IEnumerable<int> RenewIncarnation()
     {
+        yield return Ms(1, 20);
+        if (world.StepFails()) Fail("the incarnation cannot be written");
+        else Pg.Incarnation = new(world.Rng.Next() | 1);
+    }
+
+    private IEnumerable<int> RemoveData(RemoveDataAction action)
+    {
+        bool isAsked = IsAsked, isKept = action.Permit.Treatment == DataTreatment.SetAside && !world.Breaks(Mutation.RemovedWithoutEvidence);
         world.Oracle.CheckNoProcesses(node, "the data directory is cleared");
         world.Oracle.CheckKept(node);
         yield return Ms(20, 300);
-        if (replacedBy is { } source
+        if (action.ReplacedBy is { } source
             && (world.NodeOf(source) is not { } from || !world.CanReach(node, from) || from.Pg.State is not (Processes.Primary or Processes.Standby)
                 || from.Pg.IsHung))
         {
             Fail($"{source} does not answer");
             yield break;
         }
+        if (isKept && !node.HasRoom)
+        {
+            Fail("there is no room for a second copy");
+            yield break;
+        }
+        if (!isKept) world.Data.CheckDestroys(node, isRewind: false, isAsked);
         Pg.Special = new NoData();
     }
 
@@ -282,7 +300,8 @@ internal sealed class ActionSteps(World world, SimNode node)
             yield break;
         }
         // By numbers: the end of all local WAL against the history of the leader.
-        if (!again && Pg.Wal.CanStreamFrom(from.Pg.Wal)) yield break;
+        if (!again && Pg.Wal.Whole.CanStreamFrom(from.Pg.Wal)) yield break;
+        world.Data.CheckDestroys(node, isRewind: true, isAsked: false);
         Pg.StandbySignal = false;
         if (!hadEnded) Pg.Special = new UnfinishedData(UnfinishedWork.Rewind);
         int life = from.Pg.Life;

@@ -23,6 +23,11 @@ internal sealed class BrokenRules(World world, SimNode node)
 
     private ClusterState State => node.State;
 
+    /// <summary>What the node finds on its disk, without the end of its WAL.</summary>
+    public Observed Look(Observed seen) => world.Breaks(Mutation.RevertUnnoticed) && seen.World.Data is PresentData data
+        ? seen with { World = seen.World with { Data = data with { WalEnd = data.WalEnd! with { Lsn = node.Pg.IsReverted ? new(ulong.MaxValue) : data.WalEnd.Lsn } } } }
+        : seen;
+
     /// <summary>What the node knows, without the ground of a rule.</summary>
     public NodeView See(NodeView view)
     {
@@ -32,6 +37,13 @@ internal sealed class BrokenRules(World world, SimNode node)
         {
             Mutation.NoDriftMargin or Mutation.NoKillBudget or Mutation.CaptureAfterAccept or Mutation.RetryWithNewCapture =>
                 view with { Lease = Believe(node.Core.State.Lease.Held) },
+            Mutation.RemovedWithoutPermission => view with { Traits = view.Traits with { RemoveDataOnRewindFailure = true } },
+            Mutation.RecloneTurnIgnored when State.Recloning is { } other && other.Name != node.Name && State.Members.TryGetValue(node.Name, out Member? own) =>
+                view with
+                {
+                    State = State with
+                    { Members = State.Members.SetItem(other.Name, other with { Reclones = null }).SetItem(node.Name, own with { Reclones = node.Pg.Incarnation }) },
+                },
             Mutation.MarkCheckOff => view with { Mark = null },
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.
             Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.FollowMark?.IsFor(latest) == true) => view with { FollowMark = null },

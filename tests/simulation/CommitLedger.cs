@@ -54,7 +54,7 @@ internal sealed class CommitLedger(World world)
         // Commits of a strict cluster wait from its first synchronous standby on.
         if (isAlone && wasFull && world.Options.IsStrict && state.FeatureLevel >= ClusterStateMachine.SynchronousLevel)
             throw new InvariantViolation("k", $"{node.Name} acknowledges {wal} alone, and the mode is strict");
-        Wal acknowledged = new(wal.Branch, Math.Min(wal.Length, released));
+        Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
         world.Oracle.CheckSilent(node, acknowledged);
         Acknowledge(acknowledged);
     }

@@ -90,6 +90,22 @@ internal enum Mutation
     TopologyNotEnforced,
     /// <summary>The holder asks the members of the topology it knows, not of those that may be in force.</summary>
     PendingTopologyNotAsked,
+
+    // The best copy of the data.
+    /// <summary>The WAL on disk is not compared with the high-water mark.</summary>
+    RevertUnnoticed,
+    /// <summary>Every timeline above the recorded one counts as an election winner's.</summary>
+    HandPromotionElected,
+    /// <summary>A directory is deleted where it may only be set aside.</summary>
+    RemovedWithoutEvidence,
+    /// <summary>A failed pg_rewind removes the directory whatever the settings say.</summary>
+    RemovedWithoutPermission,
+    /// <summary>A member removes its data while another one is being re-cloned.</summary>
+    RecloneTurnIgnored,
+    /// <summary>No WAL record is taken to be longer than 64 KiB.</summary>
+    RecordLengthGuessed,
+    /// <summary><c>explain</c> does not learn that the winner's data was reverted or had forked.</summary>
+    RevertUnexplained,
     /// <summary>The answers of most members are enough.</summary>
     MajorityPromises,
     /// <summary>The deadline by promises counts from the answers, not from before the question.</summary>

@@ -72,6 +72,13 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.PromiseWhileStanding, Plot.Promises, ["a", "h"]),
         (Mutation.TopologyNotEnforced, Plot.Topologies, ["a", "h"]),
         (Mutation.PendingTopologyNotAsked, Plot.Topologies, ["a", "h"]),
+        (Mutation.RevertUnnoticed, Plot.BestCopy, ["x"]),
+        (Mutation.HandPromotionElected, Plot.BestCopy, ["x"]),
+        (Mutation.RemovedWithoutEvidence, Plot.BestCopy, ["y"]),
+        (Mutation.RemovedWithoutPermission, Plot.BestCopy, ["y"]),
+        (Mutation.RecloneTurnIgnored, Plot.BestCopy, ["y"]),
+        (Mutation.RecordLengthGuessed, Plot.BestCopy, ["y"]),
+        (Mutation.RevertUnexplained, Plot.BestCopy, ["z"]),
     ];
 
     private static readonly int Seeds =

@@ -30,6 +30,9 @@ internal sealed partial class Nemesis(World world)
     private static readonly string[] FastFailoverPatches = ["""{"synchronous_fast_failover":null}""", """{"synchronous_fast_failover":true}""",
         """{"synchronous_fast_failover":true}"""];
     private bool over;
+
+    /// <summary>Until when no further fault begins, so that a lasting one can have its effect.</summary>
+    private long quietUntil;
     private double pace = 1;
 
     public void Begin()
@@ -51,6 +54,11 @@ internal sealed partial class Nemesis(World world)
     private void Next()
     {
         if (over) return;
+        if (world.Now < quietUntil)
+        {
+            world.At(quietUntil, Next);
+            return;
+        }
         if (Plot != Plot.None)
         {
             if (world.Rng.Chance(0.75)) Act();
@@ -154,7 +162,7 @@ internal sealed partial class Nemesis(World world)
             case 28 or 29: CutRaft(); break;
             case 30: CutLinks(); break;
             // Who goes on from an old log may not know which site writes: people have to say it then.
-            case 31 when Plot != Plot.SecondSite && world.Rng.Chance(0.3): FormAnew(); break;
+            case 31 when Plot is not (Plot.SecondSite or Plot.BestCopy) && world.Rng.Chance(0.3): FormAnew(); break;
             case 31: RemoveMember(AnyData()); break;
         }
     }
@@ -347,11 +355,13 @@ internal sealed partial class Nemesis(World world)
             node.SlowApplyUntil = 0;
             node.Pg.HungUntil = 0;
             node.Pg.SlowUntil = 0;
+            node.Pg.RefusesUntil = 0;
             node.Reboot();
             node.StartAgent();
         }
         Resume();
         if (world.Remote is not null) FollowAdvice();
+        if (Plot == Plot.BestCopy) ResolveKeptData();
     }
 
     private void Resume()

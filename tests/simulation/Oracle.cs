@@ -161,7 +161,7 @@ internal sealed class Oracle(World world)
     {
         if (stand.EndOfWal > node.Pg.Wal.End)
             throw new InvariantViolation("e", $"{node.Name} stands with {stand.EndOfWal} and has {node.Pg.Wal.End}");
-        endAtStand[id] = node.Pg.Wal;
+        endAtStand[id] = node.Pg.Wal.Whole;
     }
 
     /// <summary>(c).</summary>
@@ -216,6 +216,7 @@ internal sealed class Oracle(World world)
         if (entry.Envelope.Command is ExpireLeader && entry.Before.Lease is { } lease && entry.Result.State.Lease?.Epoch != lease.Epoch)
             Expired(entry, lease);
         NoteFence(entry.Envelope.Command);
+        world.Data.Committed(entry);
         foreach (EventRecord happened in entry.Result.Events)
         {
             if (happened.Event is LeaderElected elected) Elected(entry, elected);
@@ -322,7 +323,7 @@ internal sealed class Oracle(World world)
         int lacking = 0;
         foreach (SimNode node in world.Nodes)
         {
-            if (!node.HasPostgres || !node.Pg.HasData || acknowledged.IsPrefixOf(node.Pg.Wal)) continue;
+            if (!node.HasPostgres || !node.Pg.HasData || node.Pg.IsReverted || acknowledged.IsPrefixOf(node.Pg.Wal)) continue;
             bool isLeader = state.Sync.Leader == node.Name && state.Sync.LeaderIncarnation == node.Pg.Incarnation;
             if (isLeader || (state.Sync.Contains(node.Name, node.Pg.Incarnation) && ++lacking > state.Sync.Quorum))
                 throw new InvariantViolation("f",

@@ -37,6 +37,9 @@ internal sealed class PgModel(World world, SimHost host)
 {
     private const int UnattendedStopMs = 5000;
 
+    /// <summary>The longest WAL that the files held when the server was started.</summary>
+    private Wal? received;
+
     public DataView? Special { get; set; } = new NoData();
     public Incarnation Incarnation { get; set; }
     public ulong SystemIdentifier { get; set; }
@@ -105,7 +108,8 @@ internal sealed class PgModel(World world, SimHost host)
         IsManaged = true;
         IsUnused = false;
         IsRuined = false;
-        IsRestored = false;
+        IsRestored = IsReverted = IsPromotedByHand = false;
+        received = null;
         StandbySignal = true;
         Control = ControlState.InRecovery;
         CheckpointAt = Math.Max(0, wal.Length - 1);
@@ -124,7 +128,47 @@ internal sealed class PgModel(World world, SimHost host)
         (Mark, FollowMark, IsRestored) = (mark, followed, true);
     }
 
-    /// <summary>Whether this life of the directory began with <see cref="Restore"/>.</summary>
+    /// <summary>Whether the directory went back to a snapshot and has not streamed since.</summary>
+    public bool IsReverted { get; set; }
+
+    /// <summary>Whether an operator promoted it, and no election has accepted that since.</summary>
+    public bool IsPromotedByHand { get; set; }
+
+    /// <summary>Until when its port refuses standbys.</summary>
+    public long RefusesUntil { get; set; }
+
+    /// <summary>Takes a snapshot of the directory, as a hypervisor does while the server runs; the action puts it back.</summary>
+    public Action Snapshot(out WalPosition end)
+    {
+        end = WalEnd;
+        var files = (Incarnation, Wal, Control, CheckpointAt, CheckpointTimeline, MinRecovery, MinRecoveryTimeline, StandbySignal, Mark, FollowMark, Upstream);
+        var facts = (IsManaged, IsRuined, IsPromotedByHand, received);
+        return () =>
+        {
+            (Incarnation, Wal, Control, CheckpointAt, CheckpointTimeline, MinRecovery, MinRecoveryTimeline, StandbySignal, Mark, FollowMark, Upstream) = files;
+            (IsManaged, IsRuined, IsPromotedByHand, received) = facts;
+            (Special, IsReverted, IsRestored) = (null, true, true);
+            Slots.Forget();
+        };
+    }
+
+    public void PromoteByHand()
+    {
+        (IsLeftAlone, IsPromotedByHand) = (true, true);
+        Promote();
+    }
+
+    public void AppendLargeRecord(int length)
+    {
+        Wal.Branch.LargeRecords.Add((Wal.Length, Wal.Length + length));
+        Wal.Branch.End += length - 1;
+        Append(null);
+    }
+
+    /// <summary>The files keep the part of a large record that a restart makes the standby forget.</summary>
+    private WalPosition WalEnd => new(Wal.Timeline, received is { } before && before.Branch == Wal.Branch ? Lsn.Max(before.End, Wal.End) : Wal.End);
+
+    /// <summary>Whether the directory came from <see cref="Restore"/> or from a snapshot.</summary>
     public bool IsRestored { get; private set; }
 
     /// <summary>The durable mark that says that an agent has managed the directory in this life of it.</summary>
@@ -142,6 +186,8 @@ internal sealed class PgModel(World world, SimHost host)
     /// <summary>The init system of the host starts it as what its directory says that it is.</summary>
     public void ComeUpByItself()
     {
+        // A reverted primary that no agent has started is outside of the guarantees.
+        if (IsReverted && !StandbySignal) return;
         if (Launch(!StandbySignal, Upstream)) IsLeftAlone = true;
     }
 
@@ -153,6 +199,7 @@ internal sealed class PgModel(World world, SimHost host)
         StandbySignal = !asPrimary;
         Upstream = asPrimary ? null : upstream;
         bool crashed = Control is ControlState.InProduction;
+        if (Wal.Incomplete is not null) (received, Wal) = (Wal with { Length = Wal.LengthAt(WalEnd.Lsn) }, Wal.Whole);
         Enter(Processes.Starting);
         Life++;
         Sync.Start();
@@ -229,12 +276,15 @@ internal sealed class PgModel(World world, SimHost host)
             return;
         }
         bool slow = world.Now < SlowUntil;
-        if (Replayed < Wal.Length && !(slow && world.Rng.Chance(0.8))) Replayed = Math.Min(Wal.Length, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6));
-        if (Replayed == Wal.Length) EndIsKnown = true;
+        long whole = Wal.Whole.Length;
+        if (Replayed < whole && !(slow && world.Rng.Chance(0.8))) Replayed = Math.Min(whole, Replayed + world.Rng.Between(1, EndIsKnown ? 20 : 6));
+        Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
+        if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
         IsStreaming = EndIsKnown && !IsRuined && Upstream is { } name
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
+        IsReverted &= !IsStreaming;
         if (was != IsStreaming) host.Wake();
     }
 
@@ -251,6 +301,7 @@ internal sealed class PgModel(World world, SimHost host)
     private void Promote()
     {
         PromoteAt = long.MaxValue;
+        Wal = Wal.Whole;
         Replayed = Wal.Length;
         IsStreaming = false;
         StandbySignal = false;
@@ -280,6 +331,7 @@ internal sealed class PgModel(World world, SimHost host)
         Branch branch = Wal.Branch;
         branch.End++;
         Wal = new(branch, branch.End);
+        world.Data.Wrote(host);
         if (note is not null) world.Trace.Add(world.Now, host.Name.Value, $"{note}: {Wal}");
         world.Oracle.CheckWriters();
     }
@@ -367,6 +419,7 @@ internal sealed class PgModel(World world, SimHost host)
             History = HistoryOf(timeline),
             IsUnused = IsUnused,
             NewestWal = Wal.Timeline,
+            WalEnd = WalEnd,
         };
     }
 
@@ -419,7 +472,11 @@ internal sealed class PgModel(World world, SimHost host)
     };
 
     private StandbyServer Standby(Wal seen) =>
-        new(seen.Timeline, KnownEnd().As<ProvenEnd>(), Wal.LsnOf(Replayed).As<ReplayEnd>(), Upstream, IsStreaming, seen.Branch.History);
+        new(seen.Timeline, KnownEnd().As<ProvenEnd>(), Wal.LsnOf(Replayed).As<ReplayEnd>(), Upstream, IsStreaming, seen.Branch.History)
+        {
+            Refused = EndIsKnown && !IsStreaming && Wal.Incomplete is not null ? Wal.End : null,
+            NextRecordEnd = Wal.Incomplete is { } record ? Wal.LsnOf(world.Breaks(Mutation.RecordLengthGuessed) ? record.Start + 256 : record.End) : null,
+        };
 
     private Lsn KnownEnd() =>
         EndIsKnown ? Wal.End : world.Breaks(Mutation.StandWithUnknownEnd) ? Wal.LsnOf(Replayed) : default;

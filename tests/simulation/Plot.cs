@@ -59,4 +59,9 @@ internal enum Plot
     /// People put an older backup of a synchronous standby in the place of its data, and the primary is lost before another has taken its place.
     /// </summary>
     Backups,
+    /// <summary>
+    /// Nodes come back from earlier snapshots, standbys are promoted by hand, connections break within very large WAL records, tools fail, and several members
+    /// diverge at once.
+    /// </summary>
+    BestCopy,
 }

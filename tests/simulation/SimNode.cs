@@ -51,11 +51,15 @@ internal sealed class SimNode : SimHost
         Broken = new(world, this);
         Watchdog = new(world, this);
         File = new(world, this);
+        HasRoom = world.Options.Plot != Plot.BestCopy || world.Rng.Chance(0.7);
     }
 
     public NodeCore Core { get; private set; } = new(default, 0, NodeState.Empty);
     /// <summary>Number of this life of the agent, from which ids of proposals are made.</summary>
     public ulong Proposer { get; private set; }
+    /// <summary>Whether its disk can take a second copy of the data.</summary>
+    public bool HasRoom { get; }
+
     public NodeFile File { get; }
     public NodeTraits Traits => File.Traits;
     public WatchdogModel Watchdog { get; }
@@ -129,10 +133,11 @@ internal sealed class SimNode : SimHost
     {
         Hypervisor.ClocksAreRead();
         if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, NodeDecisions.ContextOf(State));
-        Observed seen = Look(LocalMs);
+        Observed seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
         NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
+        DataOracle.CheckBadRecord(this, output.View!);
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;

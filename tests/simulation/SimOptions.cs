@@ -30,7 +30,7 @@ internal sealed record SimOptions
     /// <summary>Whether the run breaks a rule of Apply itself, so that nodes that apply by themselves would differ from the log.</summary>
     public bool BreaksApply =>
         Mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge or Mutation.FenceNotAsked or Mutation.TopologyNotEnforced
-            or Mutation.LineageCheckOff or Mutation.UnboundedLeaseExpired;
+            or Mutation.LineageCheckOff or Mutation.UnboundedLeaseExpired or Mutation.HandPromotionElected or Mutation.RevertUnexplained;
 
     /// <summary>Virtual time within which a healed cluster must be whole again.</summary>
     public const long HealBoundMs = 180_000;
@@ -161,6 +161,13 @@ internal sealed record SimOptions
             },
             Plot.SecondSite =>
                 options with { BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + "," + RemoteSite.Section[1..], RaftTrouble = false, Synchronous = false },
+            Plot.BestCopy => options with
+            {
+                BootstrapConfigJson = rng.Pick(ShortTimings),
+                RaftTrouble = false,
+                Synchronous = rng.Chance(0.6),
+                ChaosMs = rng.Between(60_000, 120_000),
+            },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },
             Plot.Slots =>

@@ -27,6 +27,9 @@ internal sealed class SlotModel(World world, SimHost host)
     /// <summary>When a look last found a member streaming by a slot; 0 when none did.</summary>
     public long UsedAt(string name) => usedAt.GetValueOrDefault(name);
 
+    /// <summary>The directory went back to a snapshot; its slots count as lost.</summary>
+    public void Forget() => data = default;
+
     /// <summary>People make a physical slot.</summary>
     public void Make(string name)
     {

@@ -25,6 +25,9 @@ internal sealed class Branch(int id, TimelineId timeline, NodeName owner, Branch
         : parent.Timeline == timeline ? parent.History
         : parent.History.Add(new(parent.Timeline, Wal.LsnOf(fork)));
 
+    /// <summary>Large records: each takes the room of all ordinary ones from its start to its end.</summary>
+    public List<(long Start, long End)> LargeRecords { get; } = [];
+
     /// <summary>Whether some of it is held there.</summary>
     public bool IsPartOf(Wal wal)
     {
@@ -55,6 +58,20 @@ internal readonly record struct Wal(Branch Branch, long Length)
     }
 
     public TimelineId Timeline => Branch.Timeline;
+
+    /// <summary>The large record within which this WAL ends, or null.</summary>
+    public (long Start, long End)? Incomplete
+    {
+        get
+        {
+            foreach ((long Start, long End) record in Branch.LargeRecords)
+                if (record.Start < Length && Length < record.End) return record;
+            return null;
+        }
+    }
+
+    /// <summary>This WAL without an incomplete last record.</summary>
+    public Wal Whole => Incomplete is { Start: var start } ? Of(Branch, start) : this;
 
     /// <summary>Whether every record held here is held there, at the same place.</summary>
     public bool IsPrefixOf(Wal other) => Length <= other.Length && Wal.Of(other.Branch, Length).Branch == Branch;

@@ -36,6 +36,7 @@ internal sealed class World
         Trace = new(LinesKept, options.Traced);
         Rng = new(options.Seed);
         Oracle = new(this);
+        Data = new(this);
         Commits = new(this);
         Feed = new(this);
         Catalogs = new(this);
@@ -53,6 +54,7 @@ internal sealed class World
     public Trace Trace { get; }
     public DecisionRecord Decisions { get; } = new();
     public Oracle Oracle { get; }
+    public DataOracle Data { get; }
     public CommitLedger Commits { get; }
     public FeedModel Feed { get; }
     public CatalogModel Catalogs { get; }
@@ -243,7 +245,7 @@ internal sealed class World
     /// <summary>Streams to a standby if the upstream serves it; whether it did.</summary>
     public bool Stream(SimHost standby, SimHost? upstream, long atMost)
     {
-        if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung) return false;
+        if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby)) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;
