@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Events;
@@ -210,7 +211,7 @@ internal sealed class AbstractLog(World world)
             Mutation.HandPromotionElected when election && before.Vacancy is not null => before with
             {
                 PendingPromotions = [new(default, null)],
-                Members = before.Members.SetItems(before.Members.Select(static pair => KeyValuePair.Create(pair.Key, pair.Value with { PromotedByHand = null }))),
+                Members = before.Members.ToImmutableSortedDictionary(static pair => pair.Key, static pair => pair.Value with { PromotedByHand = null }),
             },
             Mutation.LineageCheckOff when election => before with { Lineage = [] },
             Mutation.UnboundedLeaseExpired when envelope.Command is ExpireLeader && before.Lease is { Unbounded: true } lease =>

@@ -24,8 +24,8 @@ internal sealed class BrokenRules(World world, SimNode node)
     private ClusterState State => node.State;
 
     /// <summary>What the node finds on its disk, without the end of its WAL.</summary>
-    public Observed Look(Observed seen) => world.Breaks(Mutation.RevertUnnoticed) && seen.World.Data is PresentData data
-        ? seen with { World = seen.World with { Data = data with { WalEnd = data.WalEnd! with { Lsn = node.Pg.IsReverted ? new(ulong.MaxValue) : data.WalEnd.Lsn } } } }
+    public Observed Look(Observed seen) => world.Breaks(Mutation.RevertUnnoticed) && node.Pg.IsReverted && seen.World.Data is PresentData data
+        ? seen with { World = seen.World with { Data = data with { WalEnd = null } } }
         : seen;
 
     /// <summary>What the node knows, without the ground of a rule.</summary>
@@ -42,7 +42,10 @@ internal sealed class BrokenRules(World world, SimNode node)
                 view with
                 {
                     State = State with
-                    { Members = State.Members.SetItem(other.Name, other with { Reclones = null }).SetItem(node.Name, own with { Reclones = node.Pg.Incarnation }) },
+                    {
+                        Members = State.Members.SetItem(other.Name, other with { Reclones = null })
+                            .SetItem(node.Name, own with { Reclones = node.Pg.Incarnation }),
+                    },
                 },
             Mutation.MarkCheckOff => view with { Mark = null },
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.

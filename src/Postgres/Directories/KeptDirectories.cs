@@ -50,7 +50,8 @@ public static class KeptDirectories
             throw new IOException($"{copies.Length} earlier copies are kept as {data}{Suffix}*; remove those that you no longer need");
         if (places.Skip(1).FirstOrDefault(static place => Directory.GetDirectories(place, "PG_*").Length > 1) is { } shared)
             throw new IOException($"{shared} cannot be set aside, because it also holds a tablespace of another PostgreSQL version");
-        foreach (IGrouping<(uint, uint), string> disk in places.GroupBy(static place => Libc.Identify(place) is { } found ? (found.Major, found.Minor) : default))
+        static (uint, uint) DeviceOf(string place) => Libc.Identify(place) is { } found ? (found.Major, found.Minor) : default;
+        foreach (IGrouping<(uint, uint), string> disk in places.GroupBy(DeviceOf))
         {
             // A quarter more, for the WAL that arrives during the clone.
             long needed = disk.Sum(SizeOf) / 4 * 5, free = new DriveInfo(disk.First()).AvailableFreeSpace;

@@ -14,6 +14,8 @@ public static partial class ClusterStateMachine
     /// <summary>The member's high-water mark after a report.</summary>
     private static HighWaterMark? HighWaterAfter(ClusterState state, HighWaterMark? mark, MemberReport report)
     {
+        // The agent is filling an empty directory, so the data that the mark describes is gone. A copy that a no_leader method restores is judged by its lag.
+        if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
         if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
         if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
         if (report.Role == PostgresRole.Primary) return mark with { IsOverwritten = mark.IsOverwritten || flushed.Timeline == mark.Position.Timeline };

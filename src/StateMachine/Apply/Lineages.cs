@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine.Apply;
 public static class Lineages
 {
     /// <summary>
-    /// The refusal of a timeline that no recorded election explains, or null. The log of a group that was formed anew may lack elections, so it refuses nothing.
+    /// The refusal of a timeline that no recorded election explains, or null. The log of a group that was formed anew may lack elections.
     /// </summary>
     public static (VerdictRule Rule, Grounds Why)? Unexplained(ClusterState state, Stand stand)
     {
@@ -44,7 +44,8 @@ public static class Lineages
 
     /// <summary>Where the candidate's history leaves the last recorded timeline; null for a candidate that is not on a later timeline.</summary>
     internal static Lsn? ForkOf(ClusterState state, Stand stand) =>
-        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest } && stand.Timeline > latest.Timeline
+        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest }
+        && stand.Timeline > latest.Timeline
             ? stand.History.FirstOrDefault(fork => fork.Timeline == latest.Timeline)?.SwitchLsn
             : null;
 

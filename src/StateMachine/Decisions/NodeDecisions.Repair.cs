@@ -74,7 +74,8 @@ public static partial class NodeDecisions
             : $"{reason}; it is cloned anew when {holder} runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
 
     /// <summary>The permit for a case in which <see cref="DataPermits.Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
-    private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) => ((DataVerdict.Granted)DataPermits.Judge(view, defect, reason)).Permit;
+    private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>
+        ((DataVerdict.Granted)DataPermits.Judge(view, defect, reason)).Permit;
 
     private static string HowToReclone(NodeView view) => $"to discard the data and clone it now, run: patroni-raft reinit CLUSTER {view.Self}";
 

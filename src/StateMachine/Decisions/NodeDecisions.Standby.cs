@@ -286,8 +286,8 @@ public static partial class NodeDecisions
         return view.Server is not ServerStopped
             ? Decision.Do(NodeRule.RejoinStop, $"{reason}; PostgreSQL stops to be rewound", new RunAction(new StopAction(false)))
             : Decision.Do(NodeRule.RejoinRewind, reason,
-                new RunAction(
-                    new RewindAction(RemotePrimary.Name, permit) { Mark = view.State.Leadership is Led led ? FollowMark.Of(led.Promotion, view.State) : null }));
+                new RunAction(new RewindAction(RemotePrimary.Name, permit)
+                { Mark = view.State.Leadership is Led led ? FollowMark.Of(led.Promotion, view.State) : null }));
     }
 
     /// <summary>

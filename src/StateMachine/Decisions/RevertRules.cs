@@ -15,7 +15,8 @@ public static class RevertRules
         // A standby cluster fetches missing WAL from its remote primary again. The check applies when the cluster is promoted.
         if (!view.StateIsCurrent || state.IsStandbyCluster || view.Data is not PresentData { WalEnd: { } end } data
             || data.SystemIdentifier != state.SystemIdentifier) return null;
-        if (state.Members.GetValueOrDefault(view.Self)?.HighWater is { } own && own.IsMissedBy(end)) return own.Position;
+        if (state.Members.GetValueOrDefault(view.Self)?.HighWater is not { } own) return null;
+        if (own.IsMissedBy(end)) return own.Position;
         // A primary sends only flushed WAL, so it had everything that a standby received on its timeline. A running primary is not judged by this, because a
         // standby's report can be newer than the last look at the primary.
         if (state.Leadership is Elected || state.LatestPromotion is not { } latest || latest.Node != view.Self

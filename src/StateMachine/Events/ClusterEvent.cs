@@ -158,7 +158,7 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public DataContinuity Continuity { get; init; }
 
-    /// <summary>Where the winner's WAL leaves the last recorded timeline, if the winner is on a later one. Null otherwise, and left out then, as above.</summary>
+    /// <summary>Where the winner's WAL leaves the last recorded timeline, if it does. Null otherwise, and left out then, as above.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Lsn? ForkLsn { get; init; }
 

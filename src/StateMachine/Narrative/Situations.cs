@@ -173,8 +173,11 @@ public static class Situations
     private static void AddWaysOut(ClusterState state, Vacancy vacancy, ImmutableArray<string>.Builder reasons)
     {
         Stand[] current = [.. vacancy.Stands.Values.Where(stand => Fitness.OffLineage(state, stand.Timeline, stand.History) is null)];
-        foreach (Stand stand in current.Where(stand => (Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null))
-            reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
+        foreach (Stand stand in current)
+        {
+            if ((Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null)
+                reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
+        }
         if (current.Length == 0 && vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted))
         {
             reasons.Add("no candidate contains the last promotion. If no other copy will come back, 'patroni-raft remove' makes the cluster forget its "

@@ -73,7 +73,7 @@ public sealed record Stand(
     ImmutableArray<TimelineFork> History,
     long Index)
 {
-    /// <summary>What its agent knows about the past of the data. Left out of snapshots for continuous data, as programs of lower feature levels expect.</summary>
+    /// <summary>What its agent knows about the past of the data. Left out of snapshots for continuous data, for lower feature levels.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public DataContinuity Continuity { get; init; }
 }
