@@ -33,6 +33,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private TimelineBeginning? beginning;
     private Task? watchedExit;
 
+    /// <summary>The WAL that rewinds and re-clones have saved.</summary>
+    public DiscardedWalKeeper Discarded { get; } = new(instance);
+
     /// <summary>Looks again at once.</summary>
     public void Trigger()
     {
@@ -105,6 +108,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         {
             IsManaged = directory.IsManaged,
             AreMarksKnown = areKnown,
+            Discarded = Discarded.Look(seen.ActionNumber),
             Promotion = marks.Promotion,
             FollowMark = marks.FollowMark,
             AreNamesManaged = seen.Status is null ? null : instance.AreNamesManaged,

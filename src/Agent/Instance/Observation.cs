@@ -3,6 +3,7 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -31,6 +32,9 @@ public sealed record Observation(
     public InstanceStatus? Last { get; init; }
     /// <summary>Why a standby that does not stream is not let in by whom it follows, in PostgreSQL's words; empty when nothing of the kind is known.</summary>
     public string TurnedAway { get; init; } = "";
+
+    /// <summary>Saved WAL that has not been reported to the cluster; null when there is none.</summary>
+    public DiscardedWal? Discarded { get; init; }
 
     /// <summary>WAL files of a primary that wait for archive_command.</summary>
     public int ArchiveWaiting { get; init; }

@@ -165,6 +165,9 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
             case ResumePoolers order:
                 parts.Poolers.Resume(order.Hold, order.Poolers);
                 break;
+            case ForgetDiscarded recorded:
+                parts.Looks.Observer.Discarded.Forget(recorded.Wal);
+                break;
             case ForgetFence over:
                 parts.Guard.Forget(over.Report);
                 break;

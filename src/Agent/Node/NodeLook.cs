@@ -76,6 +76,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             GuardMissingSinceMs = parts.Guard.MissingSinceMs,
             GuardProblem = parts.Guard.Problem,
             Fenced = parts.Guard.Fenced,
+            Discarded = seen.Discarded,
             WatchdogProblem = watchdogProblem,
             Promise = parts.Rounds.Given.Current(state, now),
             Data = seen.Data,

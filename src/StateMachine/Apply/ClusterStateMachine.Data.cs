@@ -1,12 +1,13 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
-/// <content>What the log remembers about the members' data: high-water marks, pending promotions, and the turn to be re-cloned.</content>
+/// <content>What the log remembers about the members' data: high-water marks, pending promotions, re-clones and discarded WAL.</content>
 public static partial class ClusterStateMachine
 {
     private const int PendingPromotionCapacity = 100;
@@ -48,13 +49,39 @@ public static partial class ClusterStateMachine
         context.State = context.State with { PendingPromotions = Bounded(known.Add(pending), PendingPromotionCapacity) };
     }
 
+    private static Outcome? RefuseDataCommand(ApplyContext context, NodeName node) =>
+        context.State.FeatureLevel < DataSafetyLevel
+            ? context.Reject(OutcomeCode.FeatureLevel, Why.DataSafetyLater.Of(context.State.FeatureLevel, DataSafetyLevel))
+        : context.State.Members.ContainsKey(node) ? null
+        : context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(node));
+
+    /// <summary>A member repeats the report until it sees the event, so a second one changes nothing.</summary>
+    private static Outcome Discarded(ApplyContext context, ReportDiscardedWal c)
+    {
+        if (RefuseDataCommand(context, c.Node) is { } refusal) return refusal;
+        if (!RecordsDiscarded(context.State, c.Node, c.Wal)) context.Record("member.wal-discarded", EventOf(c.Node, c.Wal));
+        return context.Accept();
+    }
+
+    /// <summary>Whether the history has this summary of discarded WAL.</summary>
+    internal static bool RecordsDiscarded(ClusterState state, NodeName node, DiscardedWal wal)
+    {
+        WalDiscarded wanted = EventOf(node, wal);
+        return state.Events.Any(record => record.Event == wanted);
+    }
+
+    private static WalDiscarded EventOf(NodeName node, DiscardedWal wal) => new(node, wal with
+    {
+        Directory = ApplyContext.Brief(wal.Directory),
+        Command = ApplyContext.Brief(wal.Command),
+        Problem = ApplyContext.Brief(wal.Problem),
+    });
+
     /// <summary>Gives a member the turn to remove its data, unless another member has the turn.</summary>
     private static Outcome ClaimReclone(ApplyContext context, ClaimReclone c)
     {
         ClusterState state = context.State;
-        if (state.FeatureLevel < DataSafetyLevel)
-            return context.Reject(OutcomeCode.FeatureLevel, Why.DataSafetyLater.Of(state.FeatureLevel, DataSafetyLevel));
-        if (!state.Members.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(c.Node));
+        if (RefuseDataCommand(context, c.Node) is { } refusal) return refusal;
         if (state.Recloning is { } other && other.Name != c.Node) return context.Reject(OutcomeCode.RequestConflict, Why.AnotherReclones.Of(other.Name));
         ChangeMember(context, c.Node, member => member with { Reclones = c.Incarnation });
         return context.Accept();

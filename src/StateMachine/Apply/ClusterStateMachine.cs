@@ -169,6 +169,7 @@ public static partial class ClusterStateMachine
         HoldClients c => HoldClients(context, c),
         ReportResumed c => ReportResumed(context, c),
         ClaimReclone c => ClaimReclone(context, c),
+        ReportDiscardedWal c => Discarded(context, c),
         _ => throw new InvalidOperationException($"{command.GetType().Name} has no handler."),
     };
 }

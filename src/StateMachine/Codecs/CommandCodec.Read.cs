@@ -60,6 +60,8 @@ public static partial class CommandCodec
         CommandTag.TouchMemberWithWal => new TouchMember(r.Node(), ReadReportWithWal(ref r)),
         CommandTag.StandWithContinuity => ReadStand(ref r) with { Continuity = ReadContinuity(ref r) },
         CommandTag.ClaimReclone => new ClaimReclone(r.Node(), new(r.UInt64())),
+        CommandTag.ReportDiscardedWal => new ReportDiscardedWal(r.Node(),
+            new(r.Int64(), new(r.UInt32()), new(r.UInt64()), new(r.UInt64()), r.Int64(), r.Int64(), r.Int64(), r.Text(), r.Text(), r.Text())),
         _ => throw new UndecodableException($"The entry is of kind {tag}, which this program does not know. Upgrade this node."),
     };
 

@@ -25,7 +25,7 @@ internal enum CommandTag : byte
     // Kinds of feature level 6.
     SetSyncStateWithReasons = 120, ReportBlocked,
     // Kinds of feature level 7.
-    TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone,
+    TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal,
 }
 
 public static partial class CommandCodec
@@ -80,6 +80,7 @@ public static partial class CommandCodec
         HoldClients => CommandTag.HoldClients,
         ReportResumed => CommandTag.ReportResumed,
         ClaimReclone => CommandTag.ClaimReclone,
+        ReportDiscardedWal => CommandTag.ReportDiscardedWal,
         _ => throw new InvalidOperationException($"{command.GetType().Name} has no wire tag."),
     };
 
@@ -144,6 +145,9 @@ public static partial class CommandCodec
             case HoldClients c: w.Node(c.Node); w.Int64(c.RequestIndex); WriteTexts(w, c.Poolers); WriteTexts(w, c.Routes); break;
             case ReportResumed c: w.Node(c.Node); w.Int64(c.HoldIndex); w.Text(c.Pooler); break;
             case ClaimReclone c: w.Node(c.Node); w.UInt64(c.Incarnation.Value); break;
+            case ReportDiscardedWal { Wal: var d } c:
+                w.Node(c.Node); w.Int64(d.SavedUnixMs); w.UInt32(d.Timeline.Value); w.UInt64(d.ForkLsn.Value); w.UInt64(d.EndLsn.Value); w.Int64(d.Commits);
+                w.Int64(d.FirstCommitUnixMs); w.Int64(d.LastCommitUnixMs); w.Text(d.Directory); w.Text(d.Command); w.Text(d.Problem); break;
             case ReportFenced { Fence: var f } c:
                 w.Node(c.Node);
                 w.Epoch(f.Epoch);

@@ -376,6 +376,13 @@ public sealed record ReportResumed(NodeName Node, long HoldIndex, string Pooler)
 /// <param name="Incarnation">The incarnation that it will remove.</param>
 public sealed record ClaimReclone(NodeName Node, Incarnation Incarnation) : Command;
 
+/// <summary>
+/// Record the WAL that a member gave up in a rewind or a re-clone. From feature level <see cref="ClusterStateMachine.DataSafetyLevel"/> on.
+/// </summary>
+/// <param name="Node">The member.</param>
+/// <param name="Wal">What it found and saved.</param>
+public sealed record ReportDiscardedWal(NodeName Node, DiscardedWal Wal) : Command;
+
 /// <summary>Register a voter.</summary>
 /// <param name="Peer">The voter.</param>
 public sealed record RegisterPeer(Peer Peer) : Command;

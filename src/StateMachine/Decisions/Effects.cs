@@ -74,6 +74,10 @@ public sealed record SetNames(SyncNames? Names) : Effect;
 /// <param name="Report">The report.</param>
 public sealed record ForgetFence(FenceFacts Report) : Effect;
 
+/// <summary>The cluster's history has this summary of discarded WAL, so it need not be reported again.</summary>
+/// <param name="Wal">The summary.</param>
+public sealed record ForgetDiscarded(DiscardedWal Wal) : Effect;
+
 /// <summary>Write a checkpoint, and ask every pooler whether it takes orders, beside everything else; <see cref="NodeView.Poolers"/> has the answers.</summary>
 /// <param name="RequestIndex">The switchover that it is for.</param>
 public sealed record PreparePoolers(long RequestIndex) : Effect;

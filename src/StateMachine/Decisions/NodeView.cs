@@ -136,6 +136,9 @@ public sealed record NodeView
     public string GuardProblem { get; init; } = "";
     /// <summary>The fence that the guard reports and that nobody has seen in the history yet, or null.</summary>
     public FenceFacts? Fenced { get; init; }
+    /// <summary>Saved WAL that this node has not seen in the history yet, or null.</summary>
+    public DiscardedWal? Discarded { get; init; }
+
     /// <summary>Why a watchdog that is required cannot be used; null when it can, or none is required.</summary>
     public string? WatchdogProblem { get; init; }
     /// <summary>Why recovery here can never go on with the WAL it gets, or null; see <see cref="ReplayWatch"/>.</summary>

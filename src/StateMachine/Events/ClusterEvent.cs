@@ -53,6 +53,7 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(GenerationRaised), "generation_raised")]
 [JsonDerivedType(typeof(ClusterWiped), "cluster_wiped")]
 [JsonDerivedType(typeof(GuardFenced), "guard_fenced")]
+[JsonDerivedType(typeof(WalDiscarded), "wal_discarded")]
 [JsonDerivedType(typeof(MemberSlotReleased), "member_slot_released")]
 [JsonDerivedType(typeof(SlotEnded), "slot_ended")]
 [JsonDerivedType(typeof(StandbyPledged), "standby_pledged")]
@@ -328,6 +329,11 @@ public sealed record CandidateVerdict(
 /// <param name="Node">Whose.</param>
 /// <param name="Fence">What it did. It was done before the event was recorded: by the next agent that found the guard's report.</param>
 public sealed record GuardFenced(NodeName Node, FenceFacts Fence) : ClusterEvent;
+
+/// <summary>A member gave up WAL that is not in the leader's history, in a rewind or a re-clone.</summary>
+/// <param name="Node">The member.</param>
+/// <param name="Wal">What it found and saved.</param>
+public sealed record WalDiscarded(NodeName Node, DiscardedWal Wal) : ClusterEvent;
 
 /// <summary>An operator took a node into maintenance, or fenced it.</summary>
 /// <param name="Node">The node.</param>

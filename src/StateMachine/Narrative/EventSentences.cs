@@ -65,6 +65,7 @@ public static class EventSentences
             $"the guard of {e.Node} killed {f.Killed} processes of its PostgreSQL under epoch {f.Epoch}: {f.Reason}; the last was signalled after "
             + $"{Seconds(f.SignalledMs)}, "
             + (f.Left > 0 ? $"{f.Left} were left after {Seconds(f.ElapsedMs)}" : $"none was left after {Seconds(f.ElapsedMs)}"),
+        WalDiscarded e => Discarded(e.Node, e.Wal),
         NodeModeSet { Mode: NodeMode.Fence } e => e.Order.After($"{e.Node} was fenced"),
         NodeModeSet e => e.Order.After($"{e.Node} was taken into maintenance"),
         NodeModeEnded e => $"the {(e.Mode == NodeMode.Fence ? "fence" : "maintenance")} of {e.Node} ended{(e.Expired ? ": its time was over" : "")}",
@@ -85,6 +86,23 @@ public static class EventSentences
 
     private static string Clock(long unixMs) =>
         DateTimeOffset.FromUnixTimeMilliseconds(unixMs).ToString("HH:mm:ss 'UTC'", CultureInfo.InvariantCulture);
+
+    private static string Discarded(NodeName node, DiscardedWal wal)
+    {
+        static string Time(long unixMs) =>
+            DateTimeOffset.FromUnixTimeMilliseconds(Math.Clamp(unixMs, 0, DateTimeOffset.MaxValue.ToUnixTimeMilliseconds()))
+                .ToString("yyyy-MM-dd HH:mm:ss.fff 'UTC'", CultureInfo.InvariantCulture);
+        string commits = wal.Commits switch
+        {
+            < 0 => "an unknown number of commit records",
+            0 => "no commit record",
+            1 => $"1 commit record, from {Time(wal.FirstCommitUnixMs)}",
+            _ => $"{wal.Commits} commit records, from {Time(wal.FirstCommitUnixMs)} to {Time(wal.LastCommitUnixMs)}",
+        };
+        return $"{node} discarded its WAL{(wal.ForkLsn.IsValid ? $" after {wal.ForkLsn} on timeline {wal.Timeline}" : "")}, which held {commits}"
+            + (wal.Problem.Length > 0 ? $"; {wal.Problem}" : "")
+            + (wal.Command.Length > 0 ? $"; to see the saved records, run on {node}: {wal.Command}" : "");
+    }
 
     private static string SetChanged(SyncStateChanged e)
     {

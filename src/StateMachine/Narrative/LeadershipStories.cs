@@ -26,6 +26,12 @@ public static class LeadershipStories
             // An election belongs to the vacancy before it; that of a new cluster, or one whose vacancy is no longer kept, begins a story.
             bool begins = record.Event is VacancyOpened || (record.Event is LeaderElected won && (won.Vacancy.Index == 0 || chapters.Count == 0));
             if (record.Event is GuardFenced) continue;
+            // A member may come back several failovers later. Its WAL belongs to the promotion that left it behind.
+            if (record.Event is WalDiscarded discarded)
+            {
+                (chapters.Find(chapter => chapter.ForksAt(discarded.Wal)) ?? chapters.LastOrDefault())?.Add(discarded);
+                continue;
+            }
             if (begins)
                 chapters.Add(new StoryBuilder(before, record, record.Event is VacancyOpened opened ? fences.GetValueOrDefault(opened.FormerEpoch) : null));
             before.Observe(record);

@@ -181,7 +181,7 @@ public static class Situations
         if (current.Length == 0 && vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted))
         {
             reasons.Add("no candidate contains the last promotion. If no other copy will come back, 'patroni-raft remove' makes the cluster forget its "
-                + "history, and the remaining data is adopted; see \"Data that went back in time\" in docs/operations.md");
+                + "history, and the remaining data is adopted; see docs/data-protection.md");
         }
     }
 

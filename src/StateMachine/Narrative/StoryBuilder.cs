@@ -11,6 +11,7 @@ internal sealed class StoryBuilder
     private readonly List<StoryStep> steps = [];
     private readonly SortedDictionary<NodeName, FollowerReturn> followers = [];
     private readonly Dictionary<NodeName, Incarnation> data = [];
+    private readonly List<WalDiscarded> discarded = [];
     private readonly EventRecord? request;
     private readonly PrimaryLoss? primaryLost;
     private readonly EventRecord? fenceRecord;
@@ -140,6 +141,15 @@ internal sealed class StoryBuilder
         }
     }
 
+    public bool ForksAt(DiscardedWal wal) => promotion?.ParentTimeline == wal.Timeline && promotion.ForkLsn == wal.ForkLsn;
+
+    /// <summary>A later attempt may complete a summary, which then replaces the earlier one.</summary>
+    public void Add(WalDiscarded found)
+    {
+        discarded.RemoveAll(known => known.Node == found.Node && known.Wal.SavedUnixMs == found.Wal.SavedUnixMs);
+        discarded.Add(found);
+    }
+
     private void Change(EventRecord record, MemberChanged e)
     {
         bool isFormer = e.Node == Former;
@@ -201,7 +211,8 @@ internal sealed class StoryBuilder
                 : null,
             Decision = elected is null ? null : WinningRule.Of(elected.Winner, elected.Candidates),
             Phases = Phases(),
-            Loss = StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection),
+            Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection), discarded),
+            Discarded = [.. discarded],
             Fenced = Fence,
             Former = Former is { } former ? Fate(former) : null,
             Followers = [.. followers.Values.Where(follower => follower.Node != Former)],

@@ -87,6 +87,19 @@ internal static class StoryLoss
                     + $"went to {had}{Tail(unseen, former)}{unknown}");
     }
 
+    /// <summary>
+    /// Adds what members found in the WAL that they gave up. Discarded commits turn a possible loss into a known one, and disprove that nothing was lost. In
+    /// synchronous mode they are commits that had not been acknowledged yet.
+    /// </summary>
+    public static LossVerdict With(LossVerdict verdict, IReadOnlyList<WalDiscarded> discarded)
+    {
+        if (discarded.Count == 0) return verdict;
+        string found = string.Join(". ", discarded.Select(EventSentences.Of));
+        return verdict.Kind is LossKind.Possible or LossKind.Nothing && discarded.Any(static member => member.Wal.Commits > 0)
+            ? verdict with { Kind = LossKind.Known, Sentence = $"commits were lost: {found}" }
+            : verdict with { Sentence = $"{verdict.Sentence}. {found}" };
+    }
+
     /// <summary>When the former primary could not commit any more: its own clock says so when its guard killed all of it, else the vacancy does.</summary>
     private static long End(EventRecord vacancy, FenceFacts? fence) =>
         fence is { Left: 0 } ? Math.Min(vacancy.UnixMs, fence.AtUnixMs + fence.SignalledMs) : vacancy.UnixMs;

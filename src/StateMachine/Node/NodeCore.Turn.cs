@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -37,6 +38,11 @@ public sealed partial class NodeCore
         if (hasPostgres && !isRefused) effects = KeepSynchronous(outbox, seen, view, decision, effects);
         if (hasPostgres && ClientRules.Due(view) is { IsEmpty: false } waiting) effects = effects.Add(new ResumePoolers(view.State.HeldClients!, waiting));
         if (!isRefused && view.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs)) effects = effects.Add(new ForgetFence(told));
+        if (!isRefused && view is { Discarded: { } wal, HasReported: true, State.FeatureLevel: >= ClusterStateMachine.DataSafetyLevel })
+        {
+            if (ClusterStateMachine.RecordsDiscarded(view.State, self, wal)) effects = effects.Add(new ForgetDiscarded(wal));
+            else outbox.Post(new ReportDiscardedWal(self, wal));
+        }
         NodeName? reaches = Watch(outbox, seen, view);
         AddressOrder addresses = AddressRules.Decide(view, decision);
         string note = NodeNotes.Of(decision, view, outbox.State.Note);

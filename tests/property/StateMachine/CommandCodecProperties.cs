@@ -107,7 +107,12 @@ public sealed class CommandCodecProperties
         ];
         var any = new AnyValue(new Random(5));
         for (int i = 0; i < inOrder.Length; i++)
-            Assert.Equal(i + 1, CommandCodec.Encode(any.Envelope(TypeOf(inOrder[i])))[1]);
+        {
+            CommandEnvelope envelope = any.Envelope(TypeOf(inOrder[i]));
+            if (envelope.Command is TouchMember touch)
+                envelope = envelope with { Command = touch with { Report = touch.Report with { Flushed = null, IsReverted = false } } };
+            Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);
+        }
         Assert.Equal(40, CommandCodec.Encode(any.Envelope(typeof(ReleaseMemberSlot)))[1]);
         Assert.Equal(41, CommandCodec.Encode(any.Envelope(typeof(ReportSlot)))[1]);
         Assert.Equal(65, CommandCodec.Encode(any.Envelope(typeof(PledgeDetached)))[1]);
@@ -121,6 +126,19 @@ public sealed class CommandCodecProperties
         Assert.Equal(112, CommandCodec.Encode(new(new(1, 1), 0, new RemovePeer(new("a")) { Stopped = new(1, 2) }))[1]);
         Assert.Equal(120, CommandCodec.Encode(new(new(1, 1), 0, WithReasons(any)))[1]);
         Assert.Equal(121, CommandCodec.Encode(any.Envelope(typeof(ReportBlocked)))[1]);
+        Assert.Equal(128, CommandCodec.Encode(any.Envelope(typeof(TouchMember)))[1]);
+        Assert.Equal(130, CommandCodec.Encode(any.Envelope(typeof(ClaimReclone)))[1]);
+        Assert.Equal(131, CommandCodec.Encode(any.Envelope(typeof(ReportDiscardedWal)))[1]);
+    }
+
+    [Theory]
+    [InlineData(DataContinuity.Restarted)]
+    [InlineData(DataContinuity.Reverted)]
+    public void The_continuity_of_a_candidacy_comes_back(DataContinuity continuity)
+    {
+        StandForElection stand = (StandForElection)new AnyValue(new Random(7)).Of(typeof(StandForElection))! with { Continuity = continuity };
+        byte[] bytes = CommandCodec.Encode(new(new(1, 1), 0, stand));
+        Assert.Equal((129, AnyValue.Describe(stand)), (bytes[1], AnyValue.Describe(CommandCodec.Decode(bytes).Command)));
     }
 
     private static SetSyncState WithReasons(AnyValue any) => (SetSyncState)any.Of(typeof(SetSyncState))! with

@@ -123,6 +123,10 @@ public sealed class CommandTableTests
             FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(ReportResumed)] = new(_ => new ReportResumed(B, 1, "p:6432"),                                      RequestConflict,   RequestConflict,
             RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(ClaimReclone)] = new(_ => new ClaimReclone(B, new(1)),                                             FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(ReportDiscardedWal)] = new(_ => new ReportDiscardedWal(B, new(1, new(1), new(1), new(2), 0, 0, 0, "", "", "")), FeatureLevel, FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };

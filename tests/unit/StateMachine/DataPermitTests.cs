@@ -1,5 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -105,6 +107,23 @@ public sealed class DataPermitTests
         string? Rule(ulong end) =>
             NodeDecisions.Decide(view with { Data = (PresentData)view.Data with { ControlLsn = new(500), WalEnd = new(new(1), new(end)) } }).Rule;
         Assert.Equal(("follow.start", "rejoin.diverged"), (Rule(1000), Rule(1008)));
+    }
+
+    [Fact]
+    public void Discarded_commits_are_recorded_once_and_explained_with_the_failover_that_left_them_behind()
+    {
+        TestCluster cluster = AfterFailover();
+        cluster.Expire();
+        cluster.Accept(cluster.Decline("a"));
+        cluster.Accept(cluster.Stand("c", 1500, timeline: 2, history: TestCluster.Fork(1, 1000)));
+        var report = new ReportDiscardedWal(A, new(1, new(1), new(1000), new(2000), 7, 1_790_000_000_000, 1_790_000_001_000, "/saved", "pg_waldump -p /saved", ""));
+        cluster.Accept(report);
+        cluster.Accept(report);
+
+        LeadershipStory first = LeadershipStories.Tell(cluster.State.Events)[1];
+        Assert.Equal((report.Wal, LossKind.Known), (Assert.Single(first.Discarded).Wal, first.Loss.Kind));
+        Assert.All(["7 commit records", "2026-09-21 14:13:20.000", "14:13:21.000", report.Wal.Command], part => Assert.Contains(part, first.Loss.Sentence));
+        Assert.Single(cluster.State.Events, static record => record.Event is WalDiscarded);
     }
 
     [Fact]

@@ -139,8 +139,8 @@ public sealed class LifecycleDocumentTests
         text.Append(
             "\n## Plain values\n\nThese have no diagram, because no value of them rules out another as the next, or the next is merely greater: the dynamic "
                 + "configuration with `pause` in it (`PatchConfig`, `ReplaceConfig`), earlier timelines (`AppendHistory`), the address of a pooler "
-                + "(`TellProxy`), feature level and generation (`RaiseFeatureLevel`, `RaiseGeneration`), and what is only noted in the history "
-                + "(`ReportFenced`, `ReportSlot`, `NoteRequest`). Where one of these commands moves a lifecycle too, it takes a row above.\n");
+                + "(`TellProxy`), the turn to be re-cloned (`ClaimReclone`), feature level and generation (`RaiseFeatureLevel`, `RaiseGeneration`), and what is only noted in the history "
+                + "(`ReportFenced`, `ReportSlot`, `ReportDiscardedWal`, `NoteRequest`). Where one of these commands moves a lifecycle too, it takes a row above.\n");
         text.Append(
             "\n## Node\n\nWhat a node asks itself at every turn. The first question with an answer decides; what it decides and why tell `GET /patroni` and "
                 + "the log.\n\n");
