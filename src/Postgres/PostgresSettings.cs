@@ -78,6 +78,14 @@ public sealed record PostgresSettings
     public bool RemoveDataDirectoryOnRewindFailure { get; init; }
     /// <summary><c>postgresql.remove_data_directory_on_diverged_timelines</c>.</summary>
     public bool RemoveDataDirectoryOnDivergedTimelines { get; init; }
+    /// <summary>The default of <see cref="DiscardedWalMaxSize"/>.</summary>
+    public const long DefaultDiscardedWalMaxSize = 1L << 30;
+    /// <summary>The default of <see cref="DiscardedWalMaxAge"/>.</summary>
+    public static TimeSpan DefaultDiscardedWalMaxAge { get; } = TimeSpan.FromDays(7);
+    /// <summary><c>postgresql.discarded_wal.max_size</c>: bytes of all saved copies together; 0 disables the copy.</summary>
+    public long DiscardedWalMaxSize { get; init; } = DefaultDiscardedWalMaxSize;
+    /// <summary><c>postgresql.discarded_wal.max_age</c>: how long a saved copy is kept.</summary>
+    public TimeSpan DiscardedWalMaxAge { get; init; } = DefaultDiscardedWalMaxAge;
     /// <summary><c>postgresql.pg_ctl_timeout</c>.</summary>
     public TimeSpan PgCtlTimeout { get; init; } = TimeSpan.FromSeconds(60);
     /// <summary>

@@ -54,6 +54,8 @@ public static class AgentSettings
             UsePgRewind = effective.UsePgRewind,
             RemoveDataDirectoryOnRewindFailure = effective.RemoveDataDirectoryOnRewindFailure,
             RemoveDataDirectoryOnDivergedTimelines = effective.RemoveDataDirectoryOnDivergedTimelines,
+            DiscardedWalMaxSize = local.DiscardedWalMaxSize,
+            DiscardedWalMaxAge = local.DiscardedWalMaxAge,
             PgCtlTimeout = effective.PgCtlTimeout,
             InitdbOptions = node.Bootstrap.InitDb,
             CustomBootstrap = node.Bootstrap.Method,

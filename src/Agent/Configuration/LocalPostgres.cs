@@ -80,6 +80,12 @@ public sealed record LocalPostgres
     /// <summary>Included instead of postgresql.base.conf.</summary>
     public required string? CustomConf { get; init; }
 
+    /// <summary>Bytes of all saved copies of discarded WAL together; 0 disables the copy.</summary>
+    public long DiscardedWalMaxSize { get; init; } = PostgresSettings.DefaultDiscardedWalMaxSize;
+
+    /// <summary>How long a copy of discarded WAL is kept.</summary>
+    public TimeSpan DiscardedWalMaxAge { get; init; } = PostgresSettings.DefaultDiscardedWalMaxAge;
+
     /// <summary>The section as written.</summary>
     public required SettingMap Document { get; init; }
 }

@@ -33,6 +33,9 @@ internal static class PostgresSectionReader
             Rewind = authentication["rewind"] is SettingMap ? User("rewind") : null,
             StateDirectory = FilePath(p, "state_dir", baseDirectory) ?? dataDirectory + ".agent",
             CustomConf = FilePath(p, "custom_conf", baseDirectory),
+            DiscardedWalMaxSize = SettingReader.Bytes(p.Section("discarded_wal")["max_size"]) ?? PostgresSettings.DefaultDiscardedWalMaxSize,
+            DiscardedWalMaxAge = SettingReader.Milliseconds(p.Section("discarded_wal")["max_age"]) is { } age
+                ? TimeSpan.FromMilliseconds(age) : PostgresSettings.DefaultDiscardedWalMaxAge,
             Document = p,
         };
     }

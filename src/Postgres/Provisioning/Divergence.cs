@@ -86,7 +86,7 @@ public static class Divergence
     /// </summary>
     internal static bool MayHoldRecord(string output) => !output.Contains("could not find a valid record after", StringComparison.Ordinal);
 
-    private static IEnumerable<uint> TimelinesInWal(string dataDir) => Directory
+    internal static IEnumerable<uint> TimelinesInWal(string dataDir) => Directory
         .EnumerateFiles(Path.Combine(dataDir, "pg_wal"))
         .Select(path => Path.GetFileName(path))
         .Where(name => name.Length == 24 && name.All(char.IsAsciiHexDigitUpper))

@@ -167,6 +167,11 @@ public static class PostgresqlSchema
         Of("use_slots", SettingType.Boolean, "Replication slots for members; a local value is ignored.", "true"),
         Of("use_pg_rewind", SettingType.Boolean, "Former primaries rejoin by pg_rewind.", "false"),
         Of("rewind", SettingType.OptionList, "Further options of pg_rewind.") with { OfAgent = RewindOfAgent },
+        SettingSchemas.Section("discarded_wal", "Copies of the WAL that a rewind or an automatic re-clone discards, kept in state_dir.",
+        [
+            Ranged("max_size", SettingType.Bytes, "Size of all copies together; 0 disables the copy, but commits are still counted.", 0, null, "1GB", Local),
+            Ranged("max_age", SettingType.Duration, "How long a copy is kept.", 60_000, 3650 * 86_400_000L, "7d", Local),
+        ], Local),
         Of("remove_data_directory_on_rewind_failure", SettingType.Boolean, "Clone again when pg_rewind fails.", "false"),
         Of("remove_data_directory_on_diverged_timelines", SettingType.Boolean, "Clone again when timelines diverged.", "false"),
         Of("create_replica_methods", SettingType.TextList, "Ways to create a replica, in order.", "basebackup"),

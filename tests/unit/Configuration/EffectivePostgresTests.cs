@@ -34,6 +34,17 @@ public sealed class EffectivePostgresTests : IDisposable
     }
 
     [Fact]
+    public void Limits_of_discarded_wal_have_defaults_units_and_ranges()
+    {
+        LocalPostgres usual = Load("{}").Node.Postgresql!;
+        Assert.Equal((1L << 30, TimeSpan.FromDays(7)), (usual.DiscardedWalMaxSize, usual.DiscardedWalMaxAge));
+        LocalPostgres own = Load("{}", "postgresql.discarded_wal.max_size=0", "postgresql.discarded_wal.max_age=12h").Node.Postgresql!;
+        Assert.Equal((0L, TimeSpan.FromHours(12)), (own.DiscardedWalMaxSize, own.DiscardedWalMaxAge));
+        foreach (string wrong in new[] { "max_size=-1", "max_size=much", "max_age=7" })
+            Assert.NotEmpty(fixture.Load(ConfigurationFixture.Minimal, set: [$"postgresql.discarded_wal.{wrong}"]).Problems);
+    }
+
+    [Fact]
     public void Recovery_settings_of_the_replica_methods_hold_below_recovery_conf_and_a_method_may_be_a_bare_command()
     {
         var merged = Merge("""

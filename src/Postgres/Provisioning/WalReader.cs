@@ -1,0 +1,134 @@
+using System.Numerics;
+using Microsoft.Win32.SafeHandles;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>A WAL record with a valid checksum.</summary>
+/// <param name="Start">Where it begins.</param>
+/// <param name="End">Where the next record can begin.</param>
+/// <param name="Checksum">Its CRC.</param>
+/// <param name="CommitUnixMs">The commit time of a COMMIT or COMMIT_PREPARED record; null for any other record.</param>
+internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, long? CommitUnixMs);
+
+/// <summary>
+/// Reads the records of one timeline up to the end of valid WAL. pg_waldump reports that end only in an error message. The layout is the same in all supported
+/// versions (xlog_internal.h, xlogrecord.h, xact.h).
+/// </summary>
+internal sealed class WalReader(string walDirectory, TimelineId timeline, int segmentBytes, CancellationToken cancellation) : IDisposable
+{
+    private const int ShortPageHeader = 24, LongPageHeader = 40, RecordHeader = 24, ChecksumOffset = 20;
+    private const int Continues = 0x01, ReplacesAbortedRecord = 0x08;
+    private const int XlogManager = 0, Switch = 0x40, TransactionManager = 1, Commit = 0x00, CommitPrepared = 0x30;
+    private const long PostgresEpochUnixMs = 946_684_800_000;
+
+    // The record header, the optional origin and top-level transaction, and the start of the main data.
+    private readonly byte[] head = new byte[64];
+    private byte[] page = [];
+    private SafeFileHandle? file;
+    private ulong position, previous, openSegment = ulong.MaxValue;
+
+    private int Offset => (int)(position % (ulong)page.Length);
+    private int PageFlags => BitConverter.ToUInt16(page, 2);
+    private uint ContinuedBytes => BitConverter.ToUInt32(page, 16);
+
+    /// <summary>The file of a segment; null when it is missing. A promotion with archiving renames the last segment of the old timeline.</summary>
+    internal static string? Find(string walDirectory, string name) =>
+        new[] { name, name + ".partial" }.Select(candidate => Path.Combine(walDirectory, candidate)).FirstOrDefault(File.Exists);
+
+    /// <summary>The records that begin at or after a position.</summary>
+    internal IEnumerable<WalRecord> Read(Lsn from)
+    {
+        (position, previous) = (from.Value, 0);
+        if (!OpenSegment()) yield break;
+        position -= (ulong)Offset;
+        // A page may begin with the rest of an earlier record.
+        do
+        {
+            if (!EnterPage()) yield break;
+            if ((PageFlags & Continues) == 0) break;
+            position += Math.Min(RoundUp(ContinuedBytes, 8), (ulong)(page.Length - Offset));
+        }
+        while (Offset == 0 && ContinuedBytes > page.Length - HeaderOfPage(position - 1));
+        while (Next() is { } record)
+            if (record.Start >= from) yield return record;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => file?.Dispose();
+
+    private WalRecord? Next()
+    {
+        if (Offset == 0 && (!EnterPage() || (PageFlags & Continues) != 0)) return null;
+        ulong start = position;
+        uint length = BitConverter.ToUInt32(page, Offset), checksum = uint.MaxValue;
+        if (length < RecordHeader) return null;
+        for (long done = 0; done < length;)
+        {
+            if (Offset == 0)
+            {
+                if (!EnterPage()) return null;
+                if ((PageFlags & ReplacesAbortedRecord) != 0) return Next();
+                if ((PageFlags & Continues) == 0 || ContinuedBytes != length - done) return null;
+            }
+            ReadOnlySpan<byte> piece = page.AsSpan(Offset, (int)Math.Min(length - done, page.Length - Offset));
+            if (done < head.Length) piece[..Math.Min(piece.Length, head.Length - (int)done)].CopyTo(head.AsSpan((int)done));
+            checksum = Crc(checksum, piece[(int)Math.Clamp(RecordHeader - done, 0, piece.Length)..]);
+            done += piece.Length;
+            position += (ulong)piece.Length;
+        }
+        checksum = ~Crc(checksum, head.AsSpan(0, ChecksumOffset));
+        if (checksum != BitConverter.ToUInt32(head, ChecksumOffset) || previous != 0 && BitConverter.ToUInt64(head, 8) != previous) return null;
+        previous = start;
+        (int info, int manager) = (head[16], head[17]);
+        position = RoundUp(position, manager == XlogManager && (info & 0xF0) == Switch ? (ulong)segmentBytes : 8);
+        return new(new(start), new(position), checksum, manager == TransactionManager && (info & 0x70) is Commit or CommitPrepared ? CommitTime() : null);
+    }
+
+    /// <summary>A commit record has no block references, and its main data begins with the time in microseconds.</summary>
+    private long CommitTime()
+    {
+        const int toplevelXid = 252, origin = 253, longData = 254;
+        int at = RecordHeader;
+        if (head[at] == origin) at += 3;
+        if (head[at] == toplevelXid) at += 5;
+        return PostgresEpochUnixMs + BitConverter.ToInt64(head, at + (head[at] == longData ? 5 : 2)) / 1000;
+    }
+
+    /// <summary>Loads the page that begins at the position, and skips its header. A page of a recycled segment has another address.</summary>
+    private bool EnterPage()
+    {
+        cancellation.ThrowIfCancellationRequested();
+        if (!OpenSegment() || RandomAccess.Read(file!, page, (long)(position % (ulong)segmentBytes)) != page.Length) return false;
+        if (BitConverter.ToUInt64(page, 8) != position) return false;
+        position += (ulong)HeaderOfPage(position);
+        return true;
+    }
+
+    private int HeaderOfPage(ulong at) => at % (ulong)segmentBytes < (ulong)page.Length ? LongPageHeader : ShortPageHeader;
+
+    private bool OpenSegment()
+    {
+        ulong segment = position - position % (ulong)segmentBytes;
+        if (segment == openSegment) return true;
+        Dispose();
+        openSegment = ulong.MaxValue;
+        if (Find(walDirectory, Divergence.SegmentName(timeline, new(segment), segmentBytes)) is not { } path) return false;
+        file = File.OpenHandle(path);
+        byte[] header = new byte[LongPageHeader];
+        if (RandomAccess.Read(file, header, 0) != header.Length || BitConverter.ToUInt64(header, 8) != segment) return false;
+        int pageBytes = BitConverter.ToInt32(header, 36);
+        if (pageBytes is < 1024 or > 65536 || !BitOperations.IsPow2(pageBytes)) return false;
+        (page, openSegment) = (new byte[pageBytes], segment);
+        return true;
+    }
+
+    private static ulong RoundUp(ulong value, ulong unit) => (value + unit - 1) / unit * unit;
+
+    private static uint Crc(uint crc, ReadOnlySpan<byte> bytes)
+    {
+        for (; bytes.Length >= 8; bytes = bytes[8..]) crc = BitOperations.Crc32C(crc, BitConverter.ToUInt64(bytes));
+        foreach (byte one in bytes) crc = BitOperations.Crc32C(crc, one);
+        return crc;
+    }
+}
