@@ -19,14 +19,17 @@ public abstract record DirectoryState
     /// <param name="Work">Which.</param>
     public sealed record HalfDone(DirectoryWork Work) : DirectoryState
     {
-        /// <summary>Why it cannot be rewound again and only a clone helps; null when it can, or when the work is another.</summary>
+        /// <summary>
+        /// Set only when the agent's own pg_rewind provably left the directory unusable and cannot be repeated: the reason, with the first error. This
+        /// permits the agent to remove the directory.
+        /// </summary>
         public string? MustBeCloned { get; init; }
     }
     /// <summary>It has content, but not a PostgreSQL cluster; we do not touch it.</summary>
     public sealed record NotADataDirectory(string Reason) : DirectoryState;
     /// <summary>A cluster that our binaries cannot run.</summary>
     public sealed record WrongVersion(int DirectoryVersion, int BinaryVersion, string Reason) : DirectoryState;
-    /// <summary>pg_controldata is missing or fails: nothing is known, so nothing is done.</summary>
+    /// <summary>pg_controldata is missing or fails, or the work mark is damaged or describes other files. The directory is kept as it is.</summary>
     public sealed record Unreadable(string Reason) : DirectoryState;
     /// <summary>A cluster.</summary>
     public sealed record Valid(ControlData Control) : DirectoryState;
@@ -62,7 +65,7 @@ public static class DataDirectory
             File.SetUnixFileMode(dataDir, File.GetUnixFileMode(dataDir) | group);
     }
 
-    /// <summary>Inspects it; changes nothing. About 10 ms.</summary>
+    /// <summary>Inspects it, in about 10 ms. Its only change is to clear the mark of an interrupted rewind that provably left the data intact.</summary>
     public static async Task<DirectoryState> InspectAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {
         string path = settings.DataDir;
@@ -71,9 +74,8 @@ public static class DataDirectory
             // Whatever was under way left nothing behind: an empty directory is as good as new.
             return simple;
         }
-        if (DirectoryWork.Find(settings.StateDirectory, path) is { } work)
-            return new DirectoryState.HalfDone(work)
-            { MustBeCloned = work is { Kind: DirectoryWorkKind.Rewind, HasEnded: false } ? await WhyNotRewoundAgainAsync(settings, cancellation) : null };
+        if (DirectoryWork.Find(settings.StateDirectory, path) is { Kind: DirectoryWorkKind.Rewind }) UnfinishedRewind.TrySettle(settings);
+        if (DirectoryWork.Find(settings.StateDirectory, path) is { } work) return Marked(settings, work);
         if (ReadMajorVersion(path, out string problem) is not { } version)
             return new DirectoryState.NotADataDirectory($"{problem}: set postgresql.data_dir to a directory of its own, or empty this one if nobody needs that");
         (int? binary, string? error) = await ServerBinaries.MajorVersionAsync(settings, cancellation);
@@ -99,16 +101,17 @@ public static class DataDirectory
     /// </summary>
     public static bool IsRestoredBackup(string dataDir) => WasNeverStarted(dataDir) && !FreshCopy.Is(dataDir) && ReadMajorVersion(dataDir, out _) >= 15;
 
-    /// <summary>
-    /// pg_rewind writes backup_label and the control file last: on what it had finished it finds nothing to do and ends with 0, after its recovery made the
-    /// directory useless.
-    /// </summary>
-    private static async Task<string?> WhyNotRewoundAgainAsync(PostgresSettings settings, CancellationToken cancellation)
+    private static DirectoryState Marked(PostgresSettings settings, DirectoryWork work)
     {
-        if (WasNeverStarted(settings.DataDir)) return "pg_rewind was interrupted at its end: backup_label is there";
-        (ControlData? control, string? _) = await ReadControlDataAsync(settings, cancellation);
-        return control is { State: ClusterRunState.InArchiveRecovery or ClusterRunState.ShutDownInRecovery }
-            ? "pg_rewind was interrupted, perhaps at its end: its control file says that it is in recovery" : null;
+        string mark = DirectoryWork.PathIn(settings.StateDirectory);
+        string next = $"If {work.DataDir} holds complete data, remove {mark}; otherwise empty the data directory, and the agent clones it";
+        if (work.Kind == DirectoryWorkKind.Unknown)
+            return new DirectoryState.Unreadable($"{mark} is damaged, so an initdb, clone or rewind may be unfinished. {next}");
+        if (!WorkEvidence.Matches(work))
+            return new DirectoryState.Unreadable(
+                $"{mark} records unfinished work ({work.Kind}), but the data directory may have been replaced or started since. {next}");
+        string? reason = UnfinishedRewind.WhyNotRepeatable(work);
+        return new DirectoryState.HalfDone(work) { MustBeCloned = reason is null || work.Error is null ? reason : $"{reason} (first error at {work.Error})" };
     }
 
     /// <summary>Whether the last start had another <c>cluster_name</c> on its command line, where this agent and Patroni both put the scope.</summary>
@@ -211,6 +214,7 @@ public static class DataDirectory
         // Before the mark: what is refused here leaves data that can be started.
         AttachedDirectories.Check(settings);
         DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir, $"wiped: {reason}");
+        DirectoryWork.Seal(settings.StateDirectory, settings.DataDir);
         // First, as long as the links to them are there.
         AttachedDirectories.Clear(settings);
         Clear(settings.DataDir);

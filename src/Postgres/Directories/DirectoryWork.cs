@@ -14,6 +14,8 @@ public enum DirectoryWorkKind
     Clone,
     /// <summary>pg_rewind.</summary>
     Rewind,
+    /// <summary>The mark is damaged. It proves nothing, so the directory is neither started nor removed.</summary>
+    Unknown,
 }
 
 /// <summary>
@@ -30,8 +32,6 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     /// <summary>Name of the file in the state directory.</summary>
     public const string FileName = "data-directory-work";
 
-    private const string EndedWord = "ended ", MarkWord = "mark ";
-
     /// <summary>
     /// Whether the tool was seen to end with 0: what is left to do may be done again, and the tool must not. It counts within one run of the machine only,
     /// because what the tool wrote was not flushed then.
@@ -41,23 +41,72 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     /// <summary>What the directory is marked with at the end: as of the tool's begin.</summary>
     public FollowMark? Mark { get; init; }
 
+    /// <summary>The <see cref="WorkEvidence.ControlStamp"/> when the mark was written; null in a mark of an earlier version.</summary>
+    internal string? Control { get; init; }
+
+    /// <summary>Whether the mark was written after the tool had exited, so that any later change of the control file is not the tool's.</summary>
+    internal bool IsSealed { get; init; }
+
+    /// <summary>Whether only crash recovery has begun, for which standby.signal was removed.</summary>
+    internal bool IsRecoveringStandby { get; init; }
+
+    /// <summary>The files before the first run of pg_rewind.</summary>
+    internal RewindFingerprint? Before { get; init; }
+
+    /// <summary>The leader's timeline at the first run of pg_rewind.</summary>
+    internal TimelineId SourceTimeline { get; init; }
+
+    /// <summary>Whether the leader has since been found on another timeline.</summary>
+    internal bool SourceWasReplaced { get; init; }
+
+    /// <summary>The first error of pg_rewind, with its time.</summary>
+    internal string? Error { get; init; }
+
     /// <summary>Its path.</summary>
     public static string PathIn(string stateDirectory) => Path.Combine(stateDirectory, FileName);
 
-    internal static void Begin(string stateDirectory, DirectoryWorkKind kind, string dataDir, string source)
-    {
-        StateDirectory.Create(stateDirectory);
-        DurableFile.Write(PathIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
-            $"{kind}\n{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}\n{source.ReplaceLineEndings(" ")}\n{dataDir}\n"));
-    }
+    internal static void Begin(string stateDirectory, DirectoryWorkKind kind, string dataDir, string source) =>
+        new DirectoryWork(kind, dataDir, source, DateTimeOffset.UtcNow).Write(stateDirectory);
 
     /// <summary>Notes that the tool ended with 0.</summary>
     internal static void End(string stateDirectory, DirectoryWorkKind kind, string dataDir, string source, FollowMark? mark) =>
-        DurableFile.Write(PathIn(stateDirectory), string.Create(CultureInfo.InvariantCulture,
-            $"{kind}\n{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}\n{source.ReplaceLineEndings(" ")}\n{dataDir}\n{EndedWord}{BootId()}\n")
-            + (mark is null
-                ? ""
-                : string.Create(CultureInfo.InvariantCulture, $"{MarkWord}{mark.Epoch.Generation} {mark.Epoch.Index} {mark.Timeline.Value} {mark.Events}\n")));
+        new DirectoryWork(kind, dataDir, source, DateTimeOffset.UtcNow) { HasEnded = true, IsSealed = true, Mark = mark }.Write(stateDirectory);
+
+    /// <summary>Notes that the tool has exited, with or without success. An earlier error is kept.</summary>
+    internal static void Seal(string stateDirectory, string dataDir, string? error = null)
+    {
+        try
+        {
+            if (Find(stateDirectory, dataDir) is { Kind: not DirectoryWorkKind.Unknown } work)
+                (work with { IsSealed = true, Error = work.Error ?? error }).Write(stateDirectory);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // On a full disk the mark stays as it would after a crash of the agent.
+        }
+    }
+
+    /// <summary>Writes the mark with the present stamp of the control file. Four fixed lines are followed by optional lines of a key and a value.</summary>
+    internal void Write(string stateDirectory)
+    {
+        (string Key, string? Value)[] optional =
+        [
+            ("ended", HasEnded ? BootId() : null),
+            ("mark", Mark is not { } mark ? null
+                : string.Create(CultureInfo.InvariantCulture, $"{mark.Epoch.Generation} {mark.Epoch.Index} {mark.Timeline.Value} {mark.Events}")),
+            ("control", WorkEvidence.ControlStamp(DataDir)),
+            ("sealed", IsSealed ? "yes" : null),
+            ("recovering-standby", IsRecoveringStandby ? "yes" : null),
+            ("before", Before?.Format()),
+            ("source-timeline", SourceTimeline.IsKnown ? SourceTimeline.ToString() : null),
+            ("source-replaced", SourceWasReplaced ? "yes" : null),
+            ("error", Error),
+        ];
+        StateDirectory.Create(stateDirectory);
+        DurableFile.Write(PathIn(stateDirectory),
+            string.Create(CultureInfo.InvariantCulture, $"{Kind}\n{StartedAt.ToUnixTimeSeconds()}\n{Source.ReplaceLineEndings(" ")}\n{DataDir}\n")
+            + string.Concat(optional.Where(static line => line.Value is not null).Select(static line => $"{line.Key} {line.Value}\n")));
+    }
 
     /// <summary>Makes the work's result durable, then removes the mark.</summary>
     internal static void Complete(string stateDirectory, string dataDir)
@@ -105,29 +154,36 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     /// <summary>Removes the mark: the directory was emptied or moved away.</summary>
     internal static void Abandon(string stateDirectory) => DurableFile.Delete(PathIn(stateDirectory));
 
-    /// <summary>The unfinished work on this directory, if any. A mark that cannot be parsed counts as an unfinished clone.</summary>
+    /// <summary>The unfinished work on this directory, if any. A mark that cannot be parsed has the kind <see cref="DirectoryWorkKind.Unknown"/>.</summary>
     public static DirectoryWork? Find(string stateDirectory, string dataDir)
     {
         if (DurableFile.ReadOrNull(PathIn(stateDirectory)) is not { } text) return null;
-        string[] lines = text.Split('\n');
-        if (lines.Length < 4 || !Enum.TryParse(lines[0], out DirectoryWorkKind kind) || !long.TryParse(lines[1], out long seconds))
-            return new(DirectoryWorkKind.Clone, dataDir, "unknown (the mark is damaged)", DateTimeOffset.UnixEpoch);
-        if (lines[3] != dataDir) return null;
-        string boot = BootId();
-        return new(kind, lines[3], lines[2], DateTimeOffset.FromUnixTimeSeconds(seconds))
+        if (text.Split('\n') is not [var name, var time, var source, var directory, .. var optional, ""]
+            || !Enum.TryParse(name, out DirectoryWorkKind kind) || Enum.GetName(kind) != name || !uint.TryParse(time, out uint seconds))
+            return new(DirectoryWorkKind.Unknown, dataDir, "unknown", DateTimeOffset.UnixEpoch);
+        if (directory != dataDir) return null;
+        string? Value(string key) => optional.FirstOrDefault(line => line.StartsWith(key + " ", StringComparison.Ordinal))?[(key.Length + 1)..];
+        return new(kind, directory, source, DateTimeOffset.FromUnixTimeSeconds(seconds))
         {
-            HasEnded = boot.Length > 0 && lines.Contains(EndedWord + boot),
-            Mark = lines.Where(static line => line.StartsWith(MarkWord, StringComparison.Ordinal)).Select(ParseMark).FirstOrDefault(),
+            HasEnded = Value("ended") is { Length: > 0 } boot && boot == BootId(),
+            Mark = ParseMark(Value("mark")),
+            Control = Value("control"),
+            IsSealed = Value("sealed") is not null,
+            IsRecoveringStandby = Value("recovering-standby") is not null,
+            Before = RewindFingerprint.Parse(Value("before")),
+            SourceTimeline = new(uint.TryParse(Value("source-timeline"), out uint timeline) ? timeline : 0),
+            SourceWasReplaced = Value("source-replaced") is not null,
+            Error = Value("error"),
         };
     }
 
-    private static FollowMark? ParseMark(string line) =>
-        line[MarkWord.Length..].Split(' ') is [var g, var i, var t, var e]
+    private static FollowMark? ParseMark(string? text) =>
+        text?.Split(' ') is [var g, var i, var t, var e]
             && uint.TryParse(g, NumberStyles.None, CultureInfo.InvariantCulture, out uint generation)
         && long.TryParse(i, NumberStyles.None, CultureInfo.InvariantCulture, out long index)
         && uint.TryParse(t, NumberStyles.None, CultureInfo.InvariantCulture, out uint timeline)
         && long.TryParse(e, NumberStyles.None, CultureInfo.InvariantCulture, out long events)
             ? new(new(generation, index), new(timeline), events) : null;
 
-    private static string BootId() => DurableFile.ReadOrNull("/proc/sys/kernel/random/boot_id")?.Trim() ?? "";
+    internal static string BootId() => DurableFile.ReadOrNull("/proc/sys/kernel/random/boot_id")?.Trim() ?? "";
 }

@@ -79,6 +79,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir,
                     $"{method.Name} from {request.Source?.Node.Value ?? "no leader"}");
                 string? failure = await RunMethodAsync(method, request.Source, passFile, progress, cancellation);
+                DirectoryWork.Seal(settings.StateDirectory, settings.DataDir);
                 if (cancellation.IsCancellationRequested) return new CloneResult.Cancelled();
                 if (failure is null)
                 {

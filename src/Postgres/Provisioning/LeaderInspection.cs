@@ -22,7 +22,10 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
     /// </summary>
     public bool HasCheckpointed => CheckpointTimeline == History.Timeline;
 
-    /// <summary>Asks the server as pg_rewind logs in there; everything used is allowed to its user (pg_read_binary_file is granted to it).</summary>
+    /// <summary>The privileges that the rewind user lacks, with the statement that grants them; null when it has all that pg_rewind needs.</summary>
+    public string? MissingPrivileges { get; init; }
+
+    /// <summary>Asks the server as the rewind user.</summary>
     public static Task<(LeaderInspection? Leader, string? Error)> ReadAsync(
         PostgresAddress address, PostgresSettings settings, TimeSpan limit, CancellationToken cancellation = default) =>
         AskAsync(address, limit, cancellation, async timeout =>
@@ -45,16 +48,37 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             checkpoint = new((uint)reader.GetInt32(2));
             current = recovery ? checkpoint : new(uint.Parse(reader.GetString(3), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
         }
+        (string[] missing, string? advice) = await MissingPrivilegesAsync(connection, timeout);
         TimelineHistory? history = new(current, []);
         if (current.Value > 1)
         {
+            if (missing.Contains("pg_catalog.pg_read_binary_file(text)")) return (null, advice);
             await using NpgsqlCommand read = new($"SELECT pg_catalog.pg_read_binary_file('pg_wal/{TimelineHistory.FileName(current)}')", connection);
             byte[] content = (byte[])(await read.ExecuteScalarAsync(timeout))!;
             history = TimelineHistory.Parse(current, Encoding.UTF8.GetString(content));
             if (history is null) return (null, $"{TimelineHistory.FileName(current)} of {address} cannot be understood");
         }
-        return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history), (string?)null);
+        return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history) { MissingPrivileges = advice }, (string?)null);
     });
+
+    private static async Task<(string[] Functions, string? Advice)> MissingPrivilegesAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    {
+        string needed = string.Join(", ", Users.RewindFunctions.Select(static function => $"('pg_catalog.{function}')"));
+        await using NpgsqlCommand command = new($"""
+            SELECT name, pg_catalog.quote_ident(current_user) FROM (VALUES {needed}) needed (name)
+            WHERE NOT pg_catalog.has_function_privilege(name, 'EXECUTE')
+            """, connection);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
+        List<string> missing = [];
+        string user = "";
+        while (await reader.ReadAsync(cancellation))
+        {
+            missing.Add(reader.GetString(0));
+            user = reader.GetString(1);
+        }
+        return ([.. missing], missing.Count == 0 ? null
+            : $"user {user} lacks a privilege; on the leader, in database {connection.Database}, run: GRANT EXECUTE ON FUNCTION {string.Join(", ", missing)} TO {user}");
+    }
 
     /// <summary>Asks a server for its database system identifier, as a clone would reach it (IDENTIFY_SYSTEM).</summary>
     /// <returns>The identifier, or null and why there is none.</returns>

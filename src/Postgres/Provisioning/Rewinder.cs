@@ -29,33 +29,56 @@ public abstract record RewindResult
 
 /// <summary>
 /// Brings a former primary back under a new one: decides whether its WAL diverged, lets crash recovery run first where needed,
-/// runs pg_rewind. A durable mark names the directory as half done from the first change to the last fsync.
+/// runs pg_rewind. Before the first change it checks for known obstacles and saves the WAL that will be discarded. A durable mark names the directory as half
+/// done from the first change to the last fsync.
 /// </summary>
 public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder> logger)
 {
+    private const long MaximumLogBytes = 4 << 20;
     private readonly ServerConfiguration configuration = new(settings);
 
-    /// <summary>The output of crash recovery and pg_rewind, of the last run.</summary>
+    /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
     public string LogFile => Path.Combine(settings.StateDirectory, "pg_rewind.log");
 
     /// <summary>Rewinds if needed.</summary>
     /// <param name="leader">Address of the primary to follow.</param>
     /// <param name="proof">That no process of our instance runs.</param>
     /// <param name="mark">The newest promotion that was recorded when the rewind began; null when nobody keeps a record.</param>
-    /// <param name="cancellation">Kills what runs; the directory then counts as half done.</param>
+    /// <param name="cancellation">Kills what runs; the directory then counts as half done unless it is provably unchanged.</param>
     public async Task<RewindResult> RunAsync(PostgresAddress leader, VerifiedStopped proof, FollowMark? mark = null, CancellationToken cancellation = default)
     {
         proof.Require(settings.DataDir);
+        RewindResult result;
+        try
+        {
+            StateDirectory.Create(settings.StateDirectory);
+            using IDisposable held = await Task.Run(() => UnfinishedRewind.Lock(settings), cancellation);
+            UnfinishedRewind.Settle(settings);
+            result = await DecideAsync(leader, mark, cancellation);
+            if (result is RewindResult.Done or RewindResult.NotNeeded) FirstRewindError.Forget(settings);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            result = Fail($"the rewind of {settings.DataDir} failed: {e.Message}");
+        }
+        return result;
+    }
+
+    private async Task<RewindResult> DecideAsync(PostgresAddress leader, FollowMark? mark, CancellationToken cancellation)
+    {
         DirectoryState state = await DataDirectory.InspectAsync(settings, cancellation);
         if (state is DirectoryState.HalfDone { Work: { Kind: DirectoryWorkKind.Rewind, HasEnded: true } ended })
             return Finish(ended.Source, "pg_rewind ended before the agent did", ended.Mark);
         if (state is DirectoryState.HalfDone { MustBeCloned: { } gone }) return new RewindResult.Impossible($"{gone}; it must be cloned");
-        bool again = state is DirectoryState.HalfDone { Work.Kind: DirectoryWorkKind.Rewind };
+        DirectoryWork? unfinished = state is DirectoryState.HalfDone { Work.Kind: DirectoryWorkKind.Rewind } half ? half.Work : null;
+        bool again = unfinished is not null;
         if (state is not DirectoryState.Valid && !again) return new RewindResult.Impossible($"{settings.DataDir} is not a whole data directory: {state}");
+        if (unfinished is { Error: null })
+            DirectoryWork.Seal(settings.StateDirectory, settings.DataDir, FirstRewindError.Dated("pg_rewind was interrupted", unfinished.StartedAt));
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return new RewindResult.Impossible(error!);
         (LeaderInspection? source, error) = await LeaderInspection.ReadAsync(leader, settings, TimeSpan.FromSeconds(10), cancellation);
-        if (source is null) return new RewindResult.Failed($"cannot ask the leader: {error}", again);
+        if (source is null) return Fail($"cannot ask the leader: {error}");
         if (source.SystemIdentifier != control.SystemIdentifier)
             return new RewindResult.Impossible(
                 $"{settings.DataDir} has system identifier {control.SystemIdentifier}, but the leader's is {source.SystemIdentifier}: they are different "
@@ -63,27 +86,34 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         if (source.InRecovery) return new RewindResult.Failed($"{leader} is in recovery: it is not the primary", again);
         if (!source.HasCheckpointed)
             return new RewindResult.Failed($"{leader} has not written a checkpoint on its timeline {source.History.Timeline} yet", again);
+        if (unfinished is { SourceTimeline.IsKnown: true } && unfinished.SourceTimeline != source.History.Timeline)
+        {
+            // The blocks that the first run copied may be newer than anything this leader has, and the local WAL does not list them.
+            (Work()! with { SourceWasReplaced = true }).Write(settings.StateDirectory);
+            return new RewindResult.Impossible(FirstRewindError.Keep(settings,
+                $"the leader changed during an unfinished pg_rewind of {settings.DataDir}, which cannot be repeated safely; reinitialize this member"));
+        }
         string why = "an earlier rewind was interrupted";
         if (!again)
         {
             switch (await Divergence.CheckAsync(settings, control, source.History, cancellation))
             {
                 case DivergenceResult.Contained contained: return new RewindResult.NotNeeded(contained.Reason);
-                case DivergenceResult.Unknown unknown: return new RewindResult.Failed(unknown.Reason, false);
+                case DivergenceResult.Unknown unknown: return Fail(unknown.Reason);
                 case DivergenceResult.Diverged diverged: why = diverged.Reason; break;
             }
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
+        (string? refusal, long growth) = source.MissingPrivileges is { } grant ? (grant, 0) : await RewindChecks.RunAsync(leader, settings, cancellation);
+        if (refusal is not null) return Fail($"pg_rewind was not started: {refusal}");
         LogRewinding(settings.DataDir, why);
-        try
-        {
-            return await RewindAsync(leader, control, why, again, mark, cancellation);
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return new RewindResult.Failed(e.Message, DirectoryWork.Find(settings.StateDirectory, settings.DataDir) is not null);
-        }
+        if (!again && await PrepareAsync(leader, source.History, control, growth, cancellation) is { } failure) return Fail(failure);
+        return await RewindAsync(leader, control, why, mark, cancellation);
     }
+
+    private DirectoryWork? Work() => DirectoryWork.Find(settings.StateDirectory, settings.DataDir);
+
+    private RewindResult.Failed Fail(string error) => new(FirstRewindError.Keep(settings, error), Work() is not null);
 
     private string? Obstacle(ControlData control) =>
         DataDirectory.WasNeverStarted(settings.DataDir) ? "it was copied here and never started, which pg_rewind cannot work with: it must be cloned"
@@ -92,18 +122,44 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         : Libc.Access(settings.Binary("pg_rewind"), 1) != 0 ? $"{settings.Binary("pg_rewind")} is missing or not executable"
         : null;
 
-    private async Task<RewindResult> RewindAsync(PostgresAddress leader, ControlData control, string why, bool again, FollowMark? mark,
-        CancellationToken cancellation)
+    /// <summary>Saves the discarded WAL, brings an intact directory to a clean shutdown and writes the mark; returns what went wrong.</summary>
+    private async Task<string?> PrepareAsync(PostgresAddress leader, TimelineHistory history, ControlData control, long growth, CancellationToken cancellation)
     {
-        // Single-user mode, which crash recovery needs, refuses to start with standby.signal there (measured).
-        SignalFiles.RemoveRecovery(settings.DataDir);
-        // Neither that mode nor pg_rewind gets by a parameter that the server refuses, and an earlier version may have written one.
-        if (!again && await configuration.WriteAsync(new ConfiguredRole.Primary(), control.MajorVersion, cancellation) is ConfigurationWrite.Refused refused)
-            return new RewindResult.Failed(refused.Reason, again);
+        // The copy must leave the space that pg_rewind needs.
+        await new DiscardedWalSaver(settings, logger) { ReserveBytes = DiscardedWalSaver.DefaultReserveBytes + growth }
+            .SaveAsync(control, history, null, cancellation);
+        bool isStandby = SignalFiles.HasStandby(settings.DataDir) || SignalFiles.HasRecovery(settings.DataDir) || control.WasInRecovery;
+        // Neither crash recovery nor pg_rewind gets by a parameter that the server refuses, and an earlier version may have written one.
+        ConfiguredRole role = isStandby ? new ConfiguredRole.Standby(null) : new ConfiguredRole.Primary();
+        if (await configuration.WriteAsync(role, control.MajorVersion, cancellation) is ConfigurationWrite.Refused refused) return refused.Reason;
         DurableFile.Write(LogFile, "");
-        if (!control.IsCleanShutdown && !again && await RecoverAsync(control, cancellation) is { } recoveryError)
-            return new RewindResult.Failed(recoveryError, false);
-        DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Rewind, settings.DataDir, leader.ToString());
+        DirectoryWork work = new(DirectoryWorkKind.Rewind, settings.DataDir, leader.ToString(), DateTimeOffset.UtcNow);
+        if (!control.IsCleanShutdown)
+        {
+            // Single-user mode refuses to start with standby.signal. The mark brings the file back, also after a crash of the agent.
+            if (isStandby) (work with { IsRecoveringStandby = true }).Write(settings.StateDirectory);
+            try
+            {
+                SignalFiles.RemoveRecovery(settings.DataDir);
+                if (await RecoverAsync(control, cancellation) is { } failure) return failure;
+            }
+            finally
+            {
+                UnfinishedRewind.Settle(settings);
+            }
+            (ControlData? recovered, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
+            if (recovered is null) return error;
+            control = recovered;
+        }
+        RewindFingerprint before = RewindFingerprint.Take(settings.DataDir, new LocalTimelines(settings.DataDir, control).SegmentsForRewind(history));
+        (work with { StartedAt = DateTimeOffset.UtcNow, Before = before, SourceTimeline = history.Timeline }).Write(settings.StateDirectory);
+        return null;
+    }
+
+    private async Task<RewindResult> RewindAsync(PostgresAddress leader, ControlData control, string why, FollowMark? mark, CancellationToken cancellation)
+    {
+        // A repeated run may change the control file again.
+        if (Work() is { IsSealed: true } earlier) (earlier with { IsSealed = false }).Write(settings.StateDirectory);
         string passFile = Path.Combine(settings.StateDirectory, "rewind-pgpass");
         PassFile.Write(passFile, [new(leader, settings.RewindCredentials)]);
         ToolResult result;
@@ -115,17 +171,21 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         {
             File.Delete(passFile);
         }
-        // Before anything else: run once more it would say that there is nothing to do, on a directory that its recovery made useless.
-        if (result.IsSuccess) DirectoryWork.End(settings.StateDirectory, DirectoryWorkKind.Rewind, settings.DataDir, leader.ToString(), mark);
-        await File.AppendAllTextAsync(LogFile, result.Output, CancellationToken.None);
-        if (!result.IsSuccess)
+        string error = $"pg_rewind failed ({result.Describe()}); its output is in {LogFile}";
+        if (result.IsSuccess)
         {
-            // It announces the point of divergence before it changes the first file; without that line nothing was touched.
-            bool touched = again || result.Output.Contains("diverged", StringComparison.Ordinal) || result.Exit is null;
-            if (!touched) DirectoryWork.Abandon(settings.StateDirectory);
-            LogFailed(settings.DataDir, result.Describe());
-            return new RewindResult.Failed($"pg_rewind failed ({result.Describe()}); its output is in {LogFile}", touched);
+            // Before anything else: run once more it would say that there is nothing to do, on a directory that its recovery made useless.
+            DirectoryWork.End(settings.StateDirectory, DirectoryWorkKind.Rewind, settings.DataDir, leader.ToString(), mark);
         }
+        else
+        {
+            LogFailed(settings.DataDir, result.Describe());
+            DirectoryWork.Seal(settings.StateDirectory, settings.DataDir, FirstRewindError.Dated(error, DateTimeOffset.UtcNow));
+            UnfinishedRewind.Settle(settings);
+        }
+        if (DurableFile.LengthOf(LogFile) > MaximumLogBytes) DurableFile.Write(LogFile, "");
+        await File.AppendAllTextAsync(LogFile, result.Output, CancellationToken.None);
+        if (!result.IsSuccess) return Fail(error);
         return Finish(leader.ToString(), why, mark);
     }
 

@@ -13,7 +13,7 @@ public sealed record SecretsRenewal(ImmutableArray<string> Renewed, ImmutableArr
 internal static class Users
 {
     // What pg_rewind calls on its source (manual, pg_rewind, "Notes").
-    private static readonly string[] RewindFunctions =
+    internal static readonly string[] RewindFunctions =
     [
         "pg_ls_dir(text, boolean, boolean)", "pg_stat_file(text, boolean)",
         "pg_read_binary_file(text)", "pg_read_binary_file(text, bigint, bigint, boolean)",

@@ -69,7 +69,7 @@ public sealed class RewindTwiceTests
         await RewindAndDieAsync(a, b, "exit 1");
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
         Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!));
-        // Where backup_label has gone already, the control file tells.
+        // Without backup_label, the fingerprint shows that the WAL for another run is gone.
         File.Delete(Path.Combine(a.Settings.DataDir, "backup_label"));
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
         Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!));

@@ -201,14 +201,17 @@ public sealed class MarkFileTests : IDisposable
     }
 
     [Fact]
-    public void Unfinished_work_is_found_for_its_directory_only_and_damage_counts_as_unfinished()
+    public void Unfinished_work_is_found_for_its_directory_only_and_a_damaged_mark_has_no_known_kind()
     {
         DirectoryWork.Begin(directory, DirectoryWorkKind.Rewind, "/data/x", "host:1\nevil");
         DirectoryWork? work = DirectoryWork.Find(directory, "/data/x");
         Assert.Equal((DirectoryWorkKind.Rewind, "host:1 evil"), (work!.Kind, work.Source));
         Assert.Null(DirectoryWork.Find(directory, "/data/y"));
-        File.WriteAllText(DirectoryWork.PathIn(directory), "Rew");
-        Assert.Equal(DirectoryWorkKind.Clone, DirectoryWork.Find(directory, "/data/x")!.Kind);
+        foreach (string damaged in new[] { "", "Rew", "Rewind\n1\nhost:1\n/dat", "1\n1\nhost:1\n/data/x\n", "Clone\n99999999999999\nhost:1\n/data/x\n" })
+        {
+            File.WriteAllText(DirectoryWork.PathIn(directory), damaged);
+            Assert.Equal(DirectoryWorkKind.Unknown, DirectoryWork.Find(directory, "/data/x")!.Kind);
+        }
         DirectoryWork.Abandon(directory);
         Assert.Null(DirectoryWork.Find(directory, "/data/x"));
     }

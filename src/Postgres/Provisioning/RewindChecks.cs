@@ -1,0 +1,104 @@
+using System.Text;
+using Npgsql;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>
+/// Finds the obstacles that pg_rewind meets only after it has overwritten files: a file that it cannot read on the leader or write here, and a lack of space.
+/// <c>pg_rewind --dry-run</c> would transfer all data twice, needs a clean shutdown, and does not test whether the target is writable.
+/// </summary>
+internal static class RewindChecks
+{
+    private const int Write = 2, NamedPaths = 5;
+    private static readonly TimeSpan ListingLimit = TimeSpan.FromMinutes(5);
+
+    // The files that pg_rewind copies (manual, pg_rewind, "How It Works"). Reading zero bytes proves that the leader can open a file.
+    private const string Listing = """
+        WITH RECURSIVE files (path, size, isdir) AS (
+          SELECT '.'::text, 0::bigint, true
+          UNION ALL
+          SELECT path || '/' || name, file.size, file.isdir
+          FROM (SELECT path FROM files WHERE isdir) parent, pg_catalog.pg_ls_dir(path, true, false) name,
+            pg_catalog.pg_stat_file(path || '/' || name, true) file
+          WHERE path !~ '^\./pg_(dynshmem|notify|replslot|serial|snapshots|stat_tmp|subtrans)$' AND file.size IS NOT NULL
+            AND name !~ '^(pgsql_tmp|pg_internal\.init)|^(backup_label|backup_manifest|tablespace_map|postmaster\.(pid|opts))$')
+        SELECT pg_catalog.textsend(pg_catalog.substr(path, 3)), CASE WHEN isdir THEN 0 ELSE size END,
+          CASE WHEN space.oid IS NOT NULL THEN pg_catalog.pg_tablespace_location(space.oid) ELSE '' END,
+          CASE WHEN size > 0 AND NOT isdir THEN pg_catalog.pg_read_binary_file(path, 0, 0, true) END
+        FROM files LEFT JOIN pg_catalog.pg_tablespace space ON path = './pg_tblspc/' || space.oid::text WHERE path <> '.'
+        """;
+
+    private sealed record SourceFile(long Size, string TablespaceLocation);
+
+    /// <summary>Changes nothing. Returns the obstacle with its remedy, or null and the most bytes by which the rewind can grow the data.</summary>
+    internal static async Task<(string? Obstacle, long Growth)> RunAsync(PostgresAddress leader, PostgresSettings settings, CancellationToken cancellation)
+    {
+        (Dictionary<string, SourceFile>? source, string? error) = await LeaderInspection.AskAsync(leader, ListingLimit, cancellation, async timeout =>
+        {
+            await using LocalServer server = LocalServer.ForRewind(leader, settings, ListingLimit);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
+            await using NpgsqlCommand command = new(Listing, connection);
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
+            Dictionary<string, SourceFile> files = [];
+            while (await reader.ReadAsync(timeout)) files[Encoding.UTF8.GetString((byte[])reader[0])] = new(reader.GetInt64(1), reader.GetString(2));
+            return ((Dictionary<string, SourceFile>?)files, (string?)null);
+        });
+        if (source is null) return ($"the leader's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory", 0);
+        Dictionary<string, FileSystemInfo> local = [];
+        try
+        {
+            foreach ((string path, FileSystemInfo entry) in DataFiles.Walk(settings.DataDir)) local[path] = entry;
+        }
+        catch (UnauthorizedAccessException denied)
+        {
+            return ($"{denied.Message} Give user {Environment.UserName} access to it, or move it out of the data directory", 0);
+        }
+        string dataDir = settings.DataDir;
+        return (WhyNotWritable(dataDir, source, local) ?? WhyNoSpace(dataDir, source, local),
+            source.Sum(file => Math.Max(0, file.Value.Size - SizeOf(local.GetValueOrDefault(file.Key)))));
+    }
+
+    private static string? WhyNotWritable(string dataDir, Dictionary<string, SourceFile> source, Dictionary<string, FileSystemInfo> local)
+    {
+        foreach ((string path, SourceFile file) in source)
+            if (Path.IsPathRooted(file.TablespaceLocation) && !local.ContainsKey(path) && Libc.Access(file.TablespaceLocation, Write) != 0)
+                return $"the leader has a tablespace in {file.TablespaceLocation}; create that directory on this host, owned by user {Environment.UserName}";
+        // A file that both sides have is overwritten. A file that one side lacks is created or removed, which needs its directory.
+        IEnumerable<string> written = source.Keys.Where(path => local.GetValueOrDefault(path) is FileInfo).Concat(
+            source.Keys.Except(local.Keys).Concat(local.Keys.Except(source.Keys)).Select(static path => Path.GetDirectoryName(path)!).Distinct());
+        string[] denied = [.. written.Select(path => Path.Combine(dataDir, path))
+            .Where(static path => Libc.Access(path, Write) != 0 && Libc.LastError != Libc.ENOENT).Order(StringComparer.Ordinal)];
+        if (denied.Length == 0) return null;
+        return $"user {Environment.UserName} cannot write {string.Join(", ", denied.Take(NamedPaths))}"
+            + (denied.Length > NamedPaths ? $" and {denied.Length - NamedPaths} more" : "")
+            + "; make each writable (chown, chmod u+w) or move it out of the data directory";
+    }
+
+    /// <summary>Refuses only when the result cannot fit: the peak depends on the order in which pg_rewind writes and removes files.</summary>
+    private static string? WhyNoSpace(string dataDir, Dictionary<string, SourceFile> source, Dictionary<string, FileSystemInfo> local)
+    {
+        string Place(string path) => path.Split('/') switch
+        {
+            ["pg_wal", _, ..] => Path.Combine(dataDir, "pg_wal"),
+            ["pg_tblspc", var oid, _, ..] when local.TryGetValue($"pg_tblspc/{oid}", out FileSystemInfo? link) => link.FullName,
+            ["pg_tblspc", var oid, _, ..] when source.GetValueOrDefault($"pg_tblspc/{oid}") is { TablespaceLocation: ['/', ..] location } => location,
+            _ => dataDir,
+        };
+        var fileSystems = source.Select(static file => (Path: file.Key, Bytes: file.Value.Size))
+            .Concat(local.Select(static file => (Path: file.Key, Bytes: -SizeOf(file.Value))))
+            .GroupBy(file => Place(file.Path), static file => file.Bytes)
+            .GroupBy(static place => Libc.Identify(place.Key) is { } found ? (found.Major, found.Minor) : default);
+        foreach (var places in fileSystems)
+        {
+            string place = places.First().Key;
+            long needed = places.Sum(static sizes => sizes.Sum()), free = new DriveInfo(place).AvailableFreeSpace;
+            if (needed > free) return $"the file system of {place} has {free >> 20} MB free, but the leader's files need {needed >> 20} MB more; free up space";
+        }
+        return null;
+    }
+
+    private static long SizeOf(FileSystemInfo? entry) => entry is FileInfo { Exists: true } file ? file.Length : 0;
+}
