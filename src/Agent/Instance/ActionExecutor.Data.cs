@@ -23,7 +23,8 @@ public sealed partial class ActionExecutor
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
         (PostgresAddress? address, string? unknown) = await FindAsync(leader, context, cancellation);
         if (address is null) return new(unknown!);
-        RewindResult result = await new Rewinder(instance.Settings, instance.Logger<Rewinder>()).RunAsync(address, proof, action.Mark, cancellation);
+        var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>());
+        RewindResult result = await rewinder.RunAsync(address, proof, action.Permit, action.Mark, cancellation);
         return result switch
         {
             RewindResult.Failed failed => new(failed.Reason),
@@ -39,6 +40,7 @@ public sealed partial class ActionExecutor
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
         if (AddressOf(context.State, source) is not { } address) return new($"the address of {source} is not known");
         if (action.OverData is not null && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
+        if (action.OverData is { } permit) await SaveDiscardedWalAsync(permit, source, proof, context, cancellation);
         CloneResult result = await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(
             new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData,
                 context.State.SystemIdentifier, action.BaseBackupOnly)
@@ -133,16 +135,20 @@ public sealed partial class ActionExecutor
             : null;
     }
 
-    private async Task<ActionOutcome> RemoveDataAsync(RemoveDataAction action, ActionContext context, CancellationToken cancellation)
+    /// <summary>An operator who asks for a re-clone has decided against the data already.</summary>
+    private async Task SaveDiscardedWalAsync(DataPermit permit, NodeName source, VerifiedStopped proof, ActionContext context, CancellationToken cancellation)
     {
-        return action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing
-            ? new(missing)
-            : RemoveData(action);
+        if (permit.IsRequested || AddressOf(context.State, context.State.Leader ?? source) is not { } leader) return;
+        await new DiscardedWalSaver(instance.Settings, logger).SaveAsync(leader, proof, cancellation);
     }
 
-    private ActionOutcome RemoveData(RemoveDataAction action)
+    private async Task<ActionOutcome> RemoveDataAsync(RemoveDataAction action, ActionContext context, CancellationToken cancellation)
     {
+        if (action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
+        // WAL must not be reported as discarded while the directory has to stay.
+        if (action.Permit.Treatment == DataTreatment.SetAside) KeptDirectories.Check(instance.Settings);
+        if (action.ReplacedBy is { } leader) await SaveDiscardedWalAsync(action.Permit, leader, proof, context, cancellation);
         if (action.Permit.Treatment == DataTreatment.SetAside)
         {
             LogKept(KeptDirectories.SetAside(instance.Settings, proof, action.Permit), action.Permit.Reason);

@@ -22,11 +22,9 @@ public static class KeptDirectories
         proof.Require(settings.DataDir);
         permit.Require(DataTreatment.SetAside, DataIncarnation.Read(settings.DataDir, settings.Name));
         string data = Real(settings.DataDir), suffix = Suffix + FailedDirectories.Stamp();
-        (string Link, string Place)[] attached = [.. AttachedDirectories.Links(data).Select(static link => (link.Link, Real(link.Target)))];
-        // The data directory goes first: if the agent dies then, what it had attached is moved away before the clone, and is not deleted.
-        string[] places = [data, .. attached.Select(static link => link.Place).Where(place => !place.StartsWith(data + "/", StringComparison.Ordinal))];
-        AttachedDirectories.Check(settings);
-        Check(data, places);
+        (string Link, string Place)[] attached = Attached(data);
+        string[] places = Places(data);
+        Check(settings);
         RenameAll(places, suffix);
         foreach (string place in places)
         {
@@ -43,14 +41,21 @@ public static class KeptDirectories
         return data + suffix;
     }
 
-    private static void Check(string data, string[] places)
+    /// <summary>Checks what can be known without renaming anything.</summary>
+    /// <exception cref="IOException">The directories cannot be set aside; the message says why.</exception>
+    public static void Check(PostgresSettings settings)
     {
+        string data = Real(settings.DataDir);
+        string[] places = Places(data);
+        AttachedDirectories.Check(settings);
         string[] copies = Directory.GetDirectories(Path.GetDirectoryName(data)!, $"{Path.GetFileName(data)}{Suffix}*");
         if (copies.Length >= MostCopies)
             throw new IOException($"{copies.Length} earlier copies are kept as {data}{Suffix}*; remove those that you no longer need");
         if (places.Skip(1).FirstOrDefault(static place => Directory.GetDirectories(place, "PG_*").Length > 1) is { } shared)
             throw new IOException($"{shared} cannot be set aside, because it also holds a tablespace of another PostgreSQL version");
         static (uint, uint) DeviceOf(string place) => Libc.Identify(place) is { } found ? (found.Major, found.Minor) : default;
+        if (places.FirstOrDefault(static place => Path.GetDirectoryName(place) is not { } parent || DeviceOf(parent) != DeviceOf(place)
+            || Libc.Access(parent, 2) != 0) is { } pinned) throw NotRenamed(pinned, null);
         foreach (IGrouping<(uint, uint), string> disk in places.GroupBy(DeviceOf))
         {
             // A quarter more, for the WAL that arrives during the clone.
@@ -71,10 +76,20 @@ public static class KeptDirectories
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 foreach (string done in places[..i].Reverse()) Directory.Move(done + suffix, done);
-                throw new IOException($"{places[i]} cannot be renamed, because it is a mount point or its parent directory is not writable", error);
+                throw NotRenamed(places[i], error);
             }
         }
     }
+
+    private static IOException NotRenamed(string place, Exception? cause) =>
+        new($"{place} cannot be renamed, because it is a mount point or its parent directory is not writable", cause);
+
+    private static (string Link, string Place)[] Attached(string data) =>
+        [.. AttachedDirectories.Links(data).Select(static link => (link.Link, Real(link.Target)))];
+
+    /// <summary>The data directory comes first: if the agent dies after that rename, the other directories are moved away before the clone.</summary>
+    private static string[] Places(string data) =>
+        [data, .. Attached(data).Select(static link => link.Place).Where(place => !place.StartsWith(data + "/", StringComparison.Ordinal))];
 
     private static long SizeOf(string directory) => new DirectoryInfo(directory)
         .EnumerateFiles("*", new EnumerationOptions { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint })

@@ -43,11 +43,14 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     /// <summary>Rewinds if needed.</summary>
     /// <param name="leader">Address of the primary to follow.</param>
     /// <param name="proof">That no process of our instance runs.</param>
+    /// <param name="permit">The permission to rewind.</param>
     /// <param name="mark">The newest promotion that was recorded when the rewind began; null when nobody keeps a record.</param>
     /// <param name="cancellation">Kills what runs; the directory then counts as half done unless it is provably unchanged.</param>
-    public async Task<RewindResult> RunAsync(PostgresAddress leader, VerifiedStopped proof, FollowMark? mark = null, CancellationToken cancellation = default)
+    public async Task<RewindResult> RunAsync(
+        PostgresAddress leader, VerifiedStopped proof, DataPermit permit, FollowMark? mark = null, CancellationToken cancellation = default)
     {
         proof.Require(settings.DataDir);
+        permit.Require(DataTreatment.Rewind, DataIncarnation.Read(settings.DataDir, settings.Name));
         RewindResult result;
         try
         {

@@ -27,6 +27,9 @@ public sealed class DataPermit
     /// <summary>The incarnation of the data that was judged; none for the leftovers of interrupted work.</summary>
     public Incarnation Incarnation { get; }
 
+    /// <summary>Whether an operator asked for it.</summary>
+    public bool IsRequested { get; internal init; }
+
     /// <summary>Why the data cannot be used as it is.</summary>
     public string Reason { get; }
 

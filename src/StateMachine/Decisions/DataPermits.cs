@@ -51,7 +51,8 @@ public static class DataPermits
     {
         NodeTraits traits = view.Traits;
         var data = view.Data as PresentData;
-        DataVerdict Grant(DataTreatment treatment) => new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason));
+        DataVerdict Grant(DataTreatment treatment) =>
+            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest });
 
         if (defect == DataDefect.OperatorRequest) return Grant(DataTreatment.Remove);
         bool hasFailed = canRewind && view.LastAction is { Kind: ActionKind.Rewind, Succeeded: false } last

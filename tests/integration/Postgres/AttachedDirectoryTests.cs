@@ -111,7 +111,7 @@ public sealed class AttachedDirectoryTests
                 && Directory.EnumerateFileSystemEntries(Path.Combine(b.Settings.DataDir, "pg_tblspc")).Any());
 
         Cloner again = new(b.Settings with { CreateReplicaMethods = [method] }, NullLogger<Cloner>.Instance);
-        CloneResult result = await again.RunAsync(new(a.AsSource(), b.Controller.VerifyStopped()!));
+        CloneResult result = await again.RunAsync(new(a.AsSource(), b.Controller.VerifyStopped()!, Permits.Remove));
         Assert.True(result is CloneResult.Done, result.ToString());
         await b.StartAsync(LaunchMode.Standby, a);
         await b.UntilAsync(s => s.Receiver is { IsStreaming: true });

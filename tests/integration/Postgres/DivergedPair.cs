@@ -4,6 +4,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -45,7 +46,7 @@ internal sealed record DivergedPair(TestInstance Target, TestInstance Leader, Ls
 
     public Task<RewindResult> RewindAsync(PostgresSettings? settings = null, PostgresAddress? address = null) =>
         new Rewinder(settings ?? Target.Settings, NullLogger<Rewinder>.Instance)
-            .RunAsync(address ?? Leader.Settings.ConnectAddress, Target.Controller.VerifyStopped()!);
+            .RunAsync(address ?? Leader.Settings.ConnectAddress, Target.Controller.VerifyStopped()!, Permits.Rewind);
 
     /// <summary>Rewinds with a shell script in the place of pg_rewind.</summary>
     public async Task<RewindResult> RewindWithAsync(string script)

@@ -3,6 +3,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -23,7 +24,7 @@ public sealed class OwnerFileHarmlessTests
         await b.CheckpointAsync();
         await a.StopAsync();
         await using OtherHost beatsInB = new(b.Settings.DataDir, intervalMs: 1);
-        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!);
+        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind);
         Assert.True(result is RewindResult.Done, result.ToString());
         await a.StartAsync(LaunchMode.Standby, b);
         await a.UntilAsync(s => s is { Receiver.IsStreaming: true, Timeline.Value: 2 });

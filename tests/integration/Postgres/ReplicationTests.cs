@@ -177,7 +177,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         DirectoryState.HalfDone half = Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(standby.Settings));
         Assert.Equal(DirectoryWorkKind.Clone, half.Work.Kind);
         Cloner again = new(standby.Settings with { CreateReplicaMethods = [] }, Microsoft.Extensions.Logging.Abstractions.NullLogger<Cloner>.Instance);
-        Assert.IsType<CloneResult.Done>(await again.RunAsync(new(primary.AsSource(), standby.Controller.VerifyStopped()!)));
+        Assert.IsType<CloneResult.Done>(await again.RunAsync(new(primary.AsSource(), standby.Controller.VerifyStopped()!, Permits.Remove)));
         await standby.StartAsync(LaunchMode.Standby, primary);
         await standby.UntilAsync(s => s.Receiver is { IsStreaming: true });
     }
@@ -239,7 +239,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
             $"switchover by hand: stopped and verified after {stopped.TotalMilliseconds:F1} ms, promoted after "
                 + $"{Stopwatch.GetElapsedTime(begin).TotalMilliseconds:F1} ms");
         await b.CheckpointAsync();
-        Assert.IsType<RewindResult.NotNeeded>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof));
+        Assert.IsType<RewindResult.NotNeeded>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind));
         await a.StartAsync(LaunchMode.Standby, b);
         await a.UntilAsync(s => s is { Receiver.IsStreaming: true, Timeline.Value: 2 });
     }
@@ -267,7 +267,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         await b.CheckpointAsync();
         SignalFiles.Prepare(a.Settings.DataDir, LaunchMode.Standby);
         FollowMark mark = new(new(1, 9), new(2), 21);
-        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, mark);
+        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind, mark);
         Assert.True(result is RewindResult.Done, result.ToString());
         Assert.Equal(mark, FollowMarkFile.Read(a.Settings.DataDir, new("a"), ((RewindResult.Done)result).Incarnation));
         await a.StartAsync(LaunchMode.Standby, b);
@@ -311,7 +311,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         Assert.IsType<DivergenceResult.Diverged>(await Divergence.CheckAsync(c.Settings, control, outcome.History));
         foreach (string segment in empty) File.Delete(segment);
         await b.CheckpointAsync();
-        RewindResult result = await c.Rewinder.RunAsync(b.Settings.ConnectAddress, proof);
+        RewindResult result = await c.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind);
         Assert.True(result is RewindResult.Done, result.ToString());
         await c.StartAsync(LaunchMode.Standby, b);
         await c.UntilAsync(s => s is { Receiver.IsStreaming: true, Timeline.Value: 2 });
@@ -331,7 +331,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         // What a crash between the mark and the end leaves; the tool itself is allowed to be run again.
         DirectoryWork.Begin(a.Settings.StateDirectory, DirectoryWorkKind.Rewind, a.Settings.DataDir, "test");
         Assert.Equal(DirectoryWorkKind.Rewind, Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).Work.Kind);
-        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof);
+        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind);
         Assert.True(result is RewindResult.Done, result.ToString());
         await a.StartAsync(LaunchMode.Standby, b);
         await a.UntilAsync(s => s is { Receiver.IsStreaming: true, Timeline.Value: 2 });
@@ -343,10 +343,10 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         await using TestInstance a = await TestInstance.PrimaryAsync("a");
         await using TestInstance b = await TestInstance.PrimaryAsync("b");
         VerifiedStopped proof = await a.StopAsync();
-        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof));
+        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind));
         Rewinder off = new(a.Settings with { UsePgRewind = false }, Microsoft.Extensions.Logging.Abstractions.NullLogger<Rewinder>.Instance);
         Assert.IsType<RewindResult.Impossible>(await off.RunAsync(b.Settings.ConnectAddress, proof));
-        Assert.IsType<RewindResult.Failed>(await a.Rewinder.RunAsync(new("127.0.0.1", Ports.Free()), proof));
+        Assert.IsType<RewindResult.Failed>(await a.Rewinder.RunAsync(new("127.0.0.1", Ports.Free()), proof, Permits.Rewind));
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -52,7 +53,7 @@ public sealed class RewindTwiceTests
         byte[] before = await File.ReadAllBytesAsync(control);
 
         Assert.Null(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
-        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!);
+        RewindResult result = await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind);
         RewindResult.Done done = Assert.IsType<RewindResult.Done>(result);
         Assert.Equal(before, await File.ReadAllBytesAsync(control));
         Assert.Equal(Known, FollowMarkFile.Read(a.Settings.DataDir, a.Settings.Name, done.Incarnation));
@@ -68,12 +69,12 @@ public sealed class RewindTwiceTests
     {
         await RewindAndDieAsync(a, b, "exit 1");
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
-        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!));
+        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind));
         // Without backup_label, the fingerprint shows that the WAL for another run is gone.
         File.Delete(Path.Combine(a.Settings.DataDir, "backup_label"));
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
-        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!));
-        CloneResult clone = await a.Cloner.RunAsync(new(b.AsSource(), a.Controller.VerifyStopped()!));
+        Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind));
+        CloneResult clone = await a.Cloner.RunAsync(new(b.AsSource(), a.Controller.VerifyStopped()!, Permits.Remove));
         Assert.True(clone is CloneResult.Done, clone.ToString());
         await a.StartAsync(LaunchMode.Standby, b);
         await a.UntilAsync(s => s is { Receiver.IsStreaming: true, Timeline.Value: 2 });
@@ -90,10 +91,10 @@ public sealed class RewindTwiceTests
         // What is copied now is more than the next leader ever had.
         await b.SqlAsync("CREATE TABLE late AS SELECT n FROM generate_series(1, 20000) n");
         await b.CheckpointAsync();
-        Assert.IsType<RewindResult.Done>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!));
+        Assert.IsType<RewindResult.Done>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind));
         string label = Path.Combine(a.Settings.DataDir, "backup_label");
         string before = await File.ReadAllTextAsync(label);
-        RewindResult result = await a.Rewinder.RunAsync(c.Settings.ConnectAddress, a.Controller.VerifyStopped()!);
+        RewindResult result = await a.Rewinder.RunAsync(c.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind);
         Assert.True(result is RewindResult.Impossible, result.ToString());
         Assert.Equal(before, await File.ReadAllTextAsync(label));
     });
