@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Synchronous;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -77,7 +78,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         List<KeyValuePair<string, string>> pairs =
             Conninfo.Pairs(upstream.Address, settings.Replication, CopiesLogicalSlots(majorVersion) ? settings.Database : null, settings.PgPass, majorVersion);
         if (upstream.Ports is { } ports) pairs[pairs.FindIndex(static pair => pair.Key == "port")] = new("port", ports);
-        pairs.Add(new("application_name", upstream.IsRemote ? RemoteName : settings.Name.Value));
+        pairs.Add(new("application_name", upstream.IsRemote ? RemoteName : ApplicationNames.Of(settings.Name)));
         if (upstream.MustBeWritable) pairs.Add(new("target_session_attrs", "read-write"));
         if (settings.Replication.SslMode is null) pairs.Add(new("sslmode", "prefer"));
         // A host that vanished without a word is missed after seconds. Else a standby tries for two minutes to connect to it, and the worker that copies

@@ -133,7 +133,7 @@ public static class SyncKeeper
         if (view.Sync.Ordered is { Names: null }) return new(null, null, view.Sync.Progress);
         ImmutableArray<SyncMember> wanted = SyncPolicy.Choose(view, server, view.Sync.AbsentSince);
         // Names on their way count as set and not proven: what cannot wait for their proof is done meanwhile.
-        SyncNames? ordered = view.Sync.Ordered?.Names, known = ordered ?? (names.IsManaged ? SyncNames.Parse(names.InForce) : null);
+        SyncNames? ordered = view.Sync.Ordered?.Names, known = ordered ?? (names.IsManaged ? SyncNames.Parse(names.InForce, view.State.Members.Keys) : null);
         NamesProof? proof = view.Sync.Proof is { } held && held.Names == known && ordered is null ? held : null;
         SyncStep? step = SyncPlan.Next(new()
         {

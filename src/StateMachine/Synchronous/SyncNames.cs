@@ -33,12 +33,14 @@ public sealed record SyncNames(ImmutableArray<NodeName> Standbys, int Count)
         if (Standbys.IsEmpty) return "";
         var text = new StringBuilder();
         if (Standbys.Length > 1) text.Append(Count == Standbys.Length ? "" : "ANY ").Append(Count).Append(" (");
-        text.AppendJoin(',', Standbys.Select(static name => $"\"{name.Value.Replace("\"", "\"\"", StringComparison.Ordinal)}\""));
+        text.AppendJoin(',', Standbys.Select(static name => $"\"{ApplicationNames.Of(name).Replace("\"", "\"\"", StringComparison.Ordinal)}\""));
         return text.Append(Standbys.Length > 1 ? ")" : "").ToString();
     }
 
     /// <summary>Reads a value that <see cref="ToString"/> wrote; null for any other, which somebody else wrote.</summary>
-    public static SyncNames? Parse(string value)
+    /// <param name="value">The value.</param>
+    /// <param name="members">The members whose aliases (<see cref="ApplicationNames"/>) are turned back into names. Any other alias stays as it is.</param>
+    public static SyncNames? Parse(string value, IEnumerable<NodeName>? members = null)
     {
         if (value.Length == 0) return None;
         var names = ImmutableArray.CreateBuilder<NodeName>();
@@ -48,7 +50,8 @@ public sealed record SyncNames(ImmutableArray<NodeName> Standbys, int Count)
             int end = at + 1;
             while (end < value.Length && (value[end] != '"' || (end + 1 < value.Length && value[end + 1] == '"'))) end += value[end] == '"' ? 2 : 1;
             if (end >= value.Length) return null;
-            names.Add(new(value[(at + 1)..end].Replace("\"\"", "\"", StringComparison.Ordinal)));
+            string written = value[(at + 1)..end].Replace("\"\"", "\"", StringComparison.Ordinal);
+            names.Add((members ?? []).FirstOrDefault(member => ApplicationNames.Of(member) == written, new(written)));
             at = end + 1;
             if (at >= value.Length || value[at] != ',') break;
         }

@@ -56,7 +56,7 @@ public static class SyncPolicy
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == view.Self) continue;
-            SyncReason? unable = WhyUnable(member);
+            SyncReason? unable = WhyUnable(member) ?? (HasNamesake(view, member.Name) ? SyncReason.AmbiguousName : null);
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
@@ -104,6 +104,10 @@ public static class SyncPolicy
         : member.Report is not { State: PostgresState.Running, Role: PostgresRole.Replica } ? SyncReason.Stopped
         : null;
 
+    /// <summary>Whether another standby could confirm commits in this member's place. Even a single connection of that name could be either of them.</summary>
+    private static bool HasNamesake(NodeView view, NodeName name) =>
+        view.State.Members.Keys.Any(other => other != view.Self && ApplicationNames.Collide(name, other));
+
     /// <summary>The member as the primary sees it; null when commits could not wait for it.</summary>
     private static Candidate? CandidateOf(NodeView view, PrimaryServer server, Member member, ImmutableSortedDictionary<NodeName, long> absentSince)
     {
@@ -123,7 +127,7 @@ public static class SyncPolicy
 
     private static SyncReason WhyNotHeard(NodeView view, PrimaryServer server, NodeName name) =>
         view.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled
-        : server.Standbys.Count(row => row.ApplicationName.Equals(name.Value, StringComparison.OrdinalIgnoreCase)) > 1 ? SyncReason.AmbiguousName
+        : server.Standbys.Count(row => ApplicationNames.Matches(name, row.ApplicationName)) > 1 ? SyncReason.AmbiguousName
         : SyncReason.Disconnected;
 
     /// <summary>Whether an election could choose it, as far as it says itself.</summary>
@@ -135,7 +139,7 @@ public static class SyncPolicy
         ConnectedStandby? found = null;
         foreach (ConnectedStandby row in server.Standbys)
         {
-            if (!row.ApplicationName.Equals(name.Value, StringComparison.OrdinalIgnoreCase)) continue;
+            if (!ApplicationNames.Matches(name, row.ApplicationName)) continue;
             if (found is not null) return null;
             found = row;
         }

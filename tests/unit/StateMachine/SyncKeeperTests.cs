@@ -66,6 +66,22 @@ public sealed class SyncKeeperTests
     }
 
     [Fact]
+    public void A_standby_with_a_long_name_enters_the_set_under_its_member_name()
+    {
+        NodeName name = new(new string('x', 68));
+        TestCluster cluster = TestCluster.LedWith("""{"synchronous_mode":true}""", "a", name.Value).Upgraded();
+        cluster.Accept(cluster.Sync(0));
+        ConnectedStandby row = Row(ApplicationNames.Of(name)[..63], 2000);
+
+        SyncNames names = Next(Primary(cluster, SyncMemory.Empty, new("", false), row)).Names!.Names!;
+        Assert.Equal($"\"{row.ApplicationName}\"", names.ToString());
+        SyncMemory proven = SyncMemory.Empty with { Proof = new(names, new(2000), [new(name, TestCluster.Data(name.Value))], cluster.Lease.Epoch) };
+        NodeView view = Primary(cluster, proven, new(names.ToString(), true), row);
+        Assert.Equal(name, Assert.Single(Assert.IsType<SetSyncState>(Next(view).Command).Standbys).Node);
+        Assert.True(PledgeRules.CanAcknowledge(view.Names, (PrimaryServer)view.Server));
+    }
+
+    [Fact]
     public void A_member_that_PostgreSQL_cannot_tell_from_another_is_not_waited_for()
     {
         TestCluster cluster = Cluster();

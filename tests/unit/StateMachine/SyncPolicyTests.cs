@@ -41,6 +41,15 @@ public sealed class SyncPolicyTests
         Assert.Equal(expected, Chosen(cluster, Row("b"), Row("c"), Row("d")));
     }
 
+    [Fact]
+    public void Standbys_whose_names_differ_only_in_case_are_not_chosen_even_if_only_one_is_connected()
+    {
+        const string quorum = """{"synchronous_mode":"quorum"}""";
+        Assert.Equal("c", Chosen(TestCluster.LedWith(quorum, "a", "b", "B", "c").Upgraded(), Row("B"), Row("c")));
+        // The primary does not stream from itself, so its name confuses nothing.
+        Assert.Equal("A", Chosen(TestCluster.LedWith(quorum, "a", "A").Upgraded(), Row("A")));
+    }
+
     /// <summary>Else nobody takes over from a lost primary, although others stream.</summary>
     [Fact]
     public void Who_would_decline_an_election_gives_its_place_to_another()
