@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Decisions;
@@ -43,10 +44,19 @@ public static class RegistrationRules
                 && Yields(state, name, other.Name, known is not null))
                 return new(NodeRule.NodeSlotTaken,
                     $"{name} and {other.Name} would share the replication slot {SlotNames.Of(name)}, and only one of them could stream; give this node another "
-                        + $"name{(known is null ? "" : $": {Rejoin(name)}")}");
+                        + $"name (a slot name is in lower case, has '_' for '-' and '.', and ends after 63 characters){(known is null ? "" : $": {Rejoin(name)}")}");
         }
-        return null;
+        // A member that is registered already keeps running: SyncPolicy does not rely on a name that two members share.
+        return known is null && kind == PeerKind.Data && WhyUnusable(state, name) is { } cause
+            ? new(NodeRule.NodeNameUnusable, $"the name {name} cannot be used for synchronous replication: {cause}; give this node another name")
+            : null;
     }
+
+    private static string? WhyUnusable(ClusterState state, NodeName name) =>
+        ApplicationNames.IsOfPostgresClient(name) ? "it is the default application_name of one of PostgreSQL's own replication clients"
+        : state.Peers.Values.FirstOrDefault(other => other.Kind == PeerKind.Data && ApplicationNames.Collide(name, other.Name)) is { } namesake
+            ? $"PostgreSQL ignores case in application_name, and cannot tell it from the member {namesake.Name}"
+        : null;
 
     /// <summary>Of two that are registered already (both came at once) just one gives way: never the leader, else the later name.</summary>
     private static bool Yields(ClusterState state, NodeName own, NodeName other, bool isRegistered)

@@ -66,6 +66,32 @@ public sealed class RegistrationTests
         Assert.Null(NodeDecisions.RefusalOf(View(cluster, "db_2", "10.9.9.9:1")));
     }
 
+    [Theory]
+    [InlineData("NODE1")]
+    [InlineData("walreceiver")]
+    [InlineData("pg_basebackup")]
+    [InlineData("PG_RECEIVEWAL")]
+    [InlineData("pg_recvlogical")]
+    public void A_name_that_PostgreSQL_confuses_with_another_client_is_refused_only_for_a_new_member(string name)
+    {
+        const string noSlots = """{"postgresql": {"use_slots": false}}""";
+        TestCluster cluster = TestCluster.LedWith(noSlots, "a", "node1");
+        AssertEnds("node.name-unusable", View(cluster, name, "10.9.9.9:1"));
+        Assert.Null(RegistrationRules.Of(cluster.State, new(name), "10.9.9.9:1", PeerKind.Witness));
+
+        cluster = TestCluster.LedWith(noSlots, "a", "node1", name);
+        Assert.Null(NodeDecisions.RefusalOf(View(cluster, name, AddressOf(cluster, name))));
+        Assert.Null(NodeDecisions.RefusalOf(View(cluster, "node1", AddressOf(cluster, "node1"))));
+    }
+
+    [Fact]
+    public void Long_names_with_the_same_first_63_bytes_are_refused_only_if_they_would_share_a_slot()
+    {
+        string first = new string('x', 63) + "-0", second = new string('x', 63) + "-1";
+        AssertEnds("node.slot-taken", View(TestCluster.Led("a", first), second, "10.9.9.9:1"));
+        Assert.Null(NodeDecisions.RefusalOf(View(TestCluster.LedWith("""{"postgresql": {"use_slots": false}}""", "a", first), second, "10.9.9.9:1")));
+    }
+
     [Fact]
     public void Of_two_that_registered_at_once_one_gives_way_and_never_the_leader()
     {
