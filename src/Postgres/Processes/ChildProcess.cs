@@ -11,7 +11,7 @@ internal sealed record ChildSpec
     internal IReadOnlyList<string> Arguments { get; init; } = [];
     /// <summary>
     /// Working directory, set before the program runs. For everything that works on a data directory it is that directory:
-    /// so the scan finds it even when the agent that started it is gone.
+    /// so the scan finds it, by its <see cref="LaunchMark"/>, even when the agent that started it is gone.
     /// </summary>
     internal required string WorkingDirectory { get; init; }
     /// <summary>Added to our environment.</summary>
@@ -86,6 +86,7 @@ internal sealed unsafe class ChildProcess : IDisposable
             if (!spec.SharesOutput) Libc.ActionsDup2(actions, 1, 2);
             Libc.ActionsChdir(actions, spec.WorkingDirectory);
             Libc.PassRights(HostNetwork.PassedOn);
+            _ = LaunchMark.Set();
             error = Libc.PosixSpawn(&pid, spec.File, actions, attributes, argv, envp);
             Libc.ActionsDestroy(actions);
             Libc.SpawnAttrDestroy(attributes);

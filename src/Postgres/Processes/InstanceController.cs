@@ -332,6 +332,7 @@ public sealed partial class InstanceController : IDisposable
         fence.Table.Family(Environment.ProcessId, children);
         // What is called for the first time is looked up in its library, whose disk may hang by then.
         _ = Libc.Kill(Environment.ProcessId, 0);
+        _ = ProcessKinds.Of(fence.Table, Environment.ProcessId);
     }
 
     /// <summary><see cref="Fence"/> on a thread of its own, so that a starved thread pool does not delay it.</summary>

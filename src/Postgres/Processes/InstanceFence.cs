@@ -5,7 +5,7 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <summary>
 /// The blows of a fence. All that they need is held from the start: memory for the numbers, and a <see cref="ProcessTable"/>. Whatever cannot be looked at is
 /// told, and hit by a later blow. Three things find a process: it is a child of the postmaster, an orphan that went to the guard, or it works in the data
-/// directory.
+/// directory and is not an operator's program (<see cref="ProcessKinds"/>).
 /// <para>A process that may have children is stopped first, and killed only when they are known: an orphan that left the directory would be found by
 /// nobody.</para>
 /// </summary>
@@ -13,7 +13,7 @@ internal sealed class InstanceFence : IDisposable
 {
     private const int Capacity = 4096;
     private static readonly TimeSpan StopWait = TimeSpan.FromMilliseconds(20);
-    private readonly PidSet victims = new(Capacity), spared = new(Capacity), killed = new(Capacity);
+    private readonly PidSet victims = new(Capacity), others = new(Capacity), spared = new(Capacity), killed = new(Capacity);
     private readonly DataHome home;
     private readonly Action killAll;
     private bool hidden;
@@ -69,6 +69,7 @@ internal sealed class InstanceFence : IDisposable
     {
         Table.Dispose();
         victims.Dispose();
+        others.Dispose();
         spared.Dispose();
         killed.Dispose();
     }
@@ -115,6 +116,7 @@ internal sealed class InstanceFence : IDisposable
     private bool KillInside(int head)
     {
         victims.Clear();
+        others.Clear();
         spared.Clear();
         // What the path leads to is not asked here: its disk may hang, and what is known suffices until a scan says otherwise.
         if (!home.IsKnown && home.Look() != 0) hidden = true;
@@ -123,9 +125,12 @@ internal sealed class InstanceFence : IDisposable
         else
         {
             while ((pid = Table.Next()) > 0)
-                if (pid != head && pid != Environment.ProcessId && IsVictim(pid)) victims.Add(pid);
+                if (pid != head && pid != Environment.ProcessId && WorksHere(pid)) (ProcessKinds.HasServerName(Table, pid) ? victims : others).Add(pid);
             if (pid < 0) hidden = true;
         }
+        // Examining another program can wait for a disk, and must not delay the kill of a backend. While servers are left, a later blow does it.
+        if (victims.Count == 0)
+            for (int i = 0; i < others.Count; i++) AddIfOfInstance(others[i]);
         // Without a known postmaster any of them may be one. Their children are added behind them.
         if (head == 0)
             for (int i = 0; i < victims.Count; i++)
@@ -133,21 +138,15 @@ internal sealed class InstanceFence : IDisposable
         // Children first: an orphan that left the directory would not be known again for what it is.
         for (int i = victims.Count - 1; i >= 0; i--)
             if (!spared.Contains(victims[i])) Kill(victims[i]);
-        hidden |= victims.IsFull || spared.Count > 0;
+        hidden |= victims.IsFull || others.IsFull || spared.Count > 0;
         return victims.Count > 0;
     }
 
-    private bool IsVictim(int pid)
+    private void AddIfOfInstance(int pid)
     {
-        if (!WorksHere(pid)) return false;
-        int error = Table.RunsServer(pid, out bool server);
-        if (server) return true;
-        Span<byte> stat = stackalloc byte[ProcessTable.StatSize];
-        int length = Table.Stat(pid, stat);
-        if (length > 0) return ProcessTable.IsServerName(ProcessTable.CommandIn(stat[..length])) || ProcessTable.TerminalIn(stat[..length]) == 0;
-        // It may be somebody's shell, or a tool: which cannot be told now. No server, if its executable could be read.
-        if (!ProcessTable.IsGone(-length) || error != 0 && !ProcessTable.IsGone(error)) hidden = true;
-        return false;
+        ProcessKind kind = ProcessKinds.Of(Table, pid);
+        if (kind == ProcessKind.Unknown) hidden = true;
+        else if (kind != ProcessKind.Unrelated) victims.Add(pid);
     }
 
     private bool WorksHere(int pid)

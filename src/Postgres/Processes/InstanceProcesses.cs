@@ -13,7 +13,7 @@ public sealed record InstanceProcess(int Pid, int ParentPid, string Command, boo
 /// <summary>
 /// All processes of one instance at one moment: those whose working directory is the data directory, the orphans that went to the guard, and the descendants
 /// of both. Measured: each backend calls setsid and survives the postmaster and its process group, still committing; the working
-/// directory is what it hardly ever loses. Processes of other programs with a terminal (somebody's shell) are not counted.
+/// directory is what it hardly ever loses. An operator's programs in that directory are not counted (<see cref="ProcessKinds"/>).
 /// </summary>
 /// <param name="All">Ordered by number.</param>
 /// <param name="ForeignPostmaster">The process of postmaster.pid, when it runs as another user, so that we can neither see its directory nor stop it.</param>

@@ -13,7 +13,7 @@ internal sealed class InstanceScan(ProcessTable table)
     /// <summary>The first thing that could not be looked at.</summary>
     internal string? Unknown { get; private set; }
 
-    /// <summary>Finds what works in the data directory.</summary>
+    /// <summary>Finds the processes of the instance that work in the data directory.</summary>
     internal void Inside(DataHome home)
     {
         if (home.Look() is not 0 and int blind) Miss(home.DataDir, blind);
@@ -29,7 +29,12 @@ internal sealed class InstanceScan(ProcessTable table)
                 else if (error != 0 && !ProcessTable.IsGone(error) && !ProcessTable.IsForeign(error)) Miss($"the directory of process {pid}", error);
             }
         if (pid < 0) Miss("/proc", -pid);
-        foreach (int one in inside) Inspect(one, mayBeSomebodysShell: true);
+        foreach (int one in inside)
+        {
+            ProcessKind kind = ProcessKinds.Of(table, one);
+            if (kind == ProcessKind.Unknown) Unknown ??= $"process {one} works in the data directory and cannot be examined for lack of descriptors or memory";
+            else if (kind != ProcessKind.Unrelated) Inspect(one, kind == ProcessKind.Server);
+        }
     }
 
     /// <summary>Finds the descendants of what was found, and the orphans with theirs.</summary>
@@ -46,7 +51,10 @@ internal sealed class InstanceScan(ProcessTable table)
             if (error != 0 && !ProcessTable.IsGone(error)) Miss($"the children of process {parent}", error);
             if (children.IsFull) Unknown ??= $"process {parent} has more than {MostChildren} children";
             for (int i = 0; i < children.Count; i++)
-                if (children[i] != self && !Found.ContainsKey(children[i]) && Inspect(children[i], mayBeSomebodysShell: false)) parents.Enqueue(children[i]);
+            {
+                int child = children[i];
+                if (child != self && !Found.ContainsKey(child) && Inspect(child, ProcessKinds.HasServerName(table, child))) parents.Enqueue(child);
+            }
         }
     }
 
@@ -60,11 +68,10 @@ internal sealed class InstanceScan(ProcessTable table)
         return ProcFs.ReadStat(file.Pid) is { State: not 'Z', Command: "postgres" or "postmaster" } ? file.Pid : null;
     }
 
-    private bool Inspect(int pid, bool mayBeSomebodysShell)
+    private bool Inspect(int pid, bool server)
     {
         Span<byte> bytes = stackalloc byte[ProcessTable.StatSize];
         int length = table.Stat(pid, bytes);
-        _ = table.RunsServer(pid, out bool server);
         if (length <= 0)
         {
             if (ProcessTable.IsGone(-length)) return false;
@@ -74,8 +81,6 @@ internal sealed class InstanceScan(ProcessTable table)
             return false;
         }
         if (ProcFs.Parse(bytes[..length]) is not { } stat || stat.State is 'Z' or 'X') return false;
-        server |= ProcessTable.IsServerName(ProcessTable.CommandIn(bytes[..length]));
-        if (mayBeSomebodysShell && !server && stat.Terminal != 0) return false;
         return Found.TryAdd(pid, new(pid, stat.ParentPid, stat.Command, server));
     }
 

@@ -173,6 +173,16 @@ internal static unsafe partial class Libc
         return 0;
     }
 
+    /// <summary>struct rlimit.</summary>
+    [StructLayout(LayoutKind.Sequential)]
+    internal struct ResourceLimit
+    {
+        public ulong Soft, Hard;
+    }
+
+    [LibraryImport("libc", EntryPoint = "prlimit", SetLastError = true)]
+    internal static partial int PrLimit(int pid, int resource, ResourceLimit* next, ResourceLimit* old);
+
     /// <summary>The next entries of a directory (struct linux_dirent64); their length in bytes, 0 at the end, negative errno.</summary>
     internal static int DirectoryEntries(int fd, byte* buffer, int size)
     {

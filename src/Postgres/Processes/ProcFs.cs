@@ -7,9 +7,8 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <param name="Command">comm, at most 15 bytes.</param>
 /// <param name="State">R, S, D, Z, T ...</param>
 /// <param name="ParentPid">Parent.</param>
-/// <param name="Terminal">Controlling terminal, 0 for none.</param>
 /// <param name="StartTicks">Start time in clock ticks since boot: with the number it names one process.</param>
-internal readonly record struct ProcessStat(string Command, char State, int ParentPid, int Terminal, ulong StartTicks);
+internal readonly record struct ProcessStat(string Command, char State, int ParentPid, ulong StartTicks);
 
 /// <summary>Reads /proc for a single process; who looks at all of them takes a <see cref="ProcessTable"/>.</summary>
 internal static class ProcFs
@@ -27,7 +26,6 @@ internal static class ProcFs
     internal static string? CommandLineOf(int pid) => DurableFile.TryRead($"/proc/{pid}/cmdline");
 
     internal static ProcessStat? Parse(ReadOnlySpan<byte> stat) => ProcessTable.StateIn(stat) is var state and not '?'
-        ? new(Encoding.UTF8.GetString(ProcessTable.CommandIn(stat)), state, ProcessTable.ParentIn(stat), ProcessTable.TerminalIn(stat),
-            ProcessTable.StartIn(stat))
+        ? new(Encoding.UTF8.GetString(ProcessTable.CommandIn(stat)), state, ProcessTable.ParentIn(stat), ProcessTable.StartIn(stat))
         : null;
 }

@@ -5,7 +5,7 @@ namespace Patroni.Raft.Postgres.Processes;
 
 /// <summary>
 /// A way to look at all processes of the machine that needs nothing which may be used up: the descriptor of /proc and the buffers are held from the start, and
-/// working directories and executables are looked at by path below it, without a descriptor. Only status and children take one, from the spare ones when there
+/// working directories and executables are looked at by path below it, without a descriptor. Only files of a process take one, from the spare ones when there
 /// is no other. One thread at a time. Answers are 0 or errno: that a process is gone is one thing, that it could not be looked at another.
 /// </summary>
 internal unsafe class ProcessTable : IDisposable
@@ -98,6 +98,29 @@ internal unsafe class ProcessTable : IDisposable
         return length > 0 ? (int)length : -error;
     }
 
+    /// <summary>Searches a file of a process, such as <c>/maps</c>, for a short text. It takes a descriptor for a moment.</summary>
+    internal virtual int Contains(int pid, ReadOnlySpan<byte> file, ReadOnlySpan<byte> text, out bool found)
+    {
+        const int size = 4096;
+        found = false;
+        byte* buffer = stackalloc byte[size];
+        int fd = SpareDescriptors.Open(proc, PathOf(buffer, pid, file), Libc.ORdonly);
+        if (fd < 0) return Libc.LastError;
+        int kept = 0;
+        nint length = 0;
+        while (!found && (length = Libc.Read(fd, buffer + kept, (nuint)(size - kept))) > 0)
+        {
+            Span<byte> read = new(buffer, kept + (int)length);
+            found = read.IndexOf(text) >= 0;
+            // The text may span two reads.
+            kept = Math.Min(text.Length - 1, read.Length);
+            read[^kept..].CopyTo(read);
+        }
+        int error = length < 0 ? Libc.LastError : 0;
+        Libc.Close(fd);
+        return error;
+    }
+
     /// <summary>Adds the direct children of a process, those of all its threads; ENOSYS where the kernel does not tell (CONFIG_PROC_CHILDREN).</summary>
     internal virtual int Children(int pid, PidSet into)
     {
@@ -150,6 +173,9 @@ internal unsafe class ProcessTable : IDisposable
 
     /// <summary>The parent; 0 when it cannot be told.</summary>
     internal static int ParentIn(ReadOnlySpan<byte> stat) => (int)Field(stat, 1);
+
+    /// <summary>The leader of its session.</summary>
+    internal static int SessionIn(ReadOnlySpan<byte> stat) => (int)Field(stat, 3);
 
     /// <summary>The controlling terminal, 0 for none.</summary>
     internal static int TerminalIn(ReadOnlySpan<byte> stat) => (int)Field(stat, 4);

@@ -254,8 +254,10 @@ public sealed class MigrateTests : IDisposable
                 superuser: {username: postgres, password: a}
                 replication: {username: replicator, password: b}
             """, "node1.yml");
-        // What runs in the directory belongs to the instance.
-        using var server = Process.Start(new ProcessStartInfo("sleep", "600") { WorkingDirectory = data })!;
+        // A program of this name in the directory belongs to the instance.
+        string postgres = Path.Combine(fixture.Directory, "postgres");
+        TestPrograms.Copy("/bin/sleep", postgres);
+        using var server = Process.Start(new ProcessStartInfo(postgres, "600") { WorkingDirectory = data })!;
         try
         {
             Assert.Equal((1, true, true), await LeaveAsync());
