@@ -129,9 +129,11 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     public async Task<Observation> LookAsync(long actionNumber, CancellationToken cancellation)
     {
         long began = BootClock.NowMs;
-        directory.BeginLook();
         instance.Controller.TrimLog();
-        Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
+        Postmaster? known = instance.Controller.Current, postmaster = known ?? instance.Controller.Adopt();
+        // An operator who starts PostgreSQL by hand may have replaced its files first.
+        if (known is null && postmaster is not null) directory.ForgetData();
+        directory.BeginLook();
         if (postmaster is null)
         {
             VerifiedStopped? proof = instance.Controller.VerifyStopped(out InstanceProcesses left);

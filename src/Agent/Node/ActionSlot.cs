@@ -71,6 +71,15 @@ internal sealed class ActionSlot(Mailbox mailbox, InstanceObserver observer, Can
         mailbox.Wake();
     }
 
+    /// <summary>An operator may have replaced the files of a stopped PostgreSQL: nothing is begun until the data directory has been read again.</summary>
+    public void RereadData(Observation? seen)
+    {
+        if (running is not null || seen is not { Server: ServerStopped }) return;
+        observer.ForgetData();
+        Outdate();
+        observer.Trigger();
+    }
+
     /// <summary>What was seen before is not so any more.</summary>
     public void Outdate() => Interlocked.Increment(ref number);
 }

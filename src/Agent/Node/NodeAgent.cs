@@ -106,6 +106,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             : (null, null);
         if (problem is not null) return new(false, problem);
         if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, NodeDecisions.WhyNotCurrent);
+        parts.Actions.RereadData(parts.Looks.Latest);
         if (parts.Requests.AskRestart(timeout, restored) is not { } pending) return InProgress(ActionKind.Restart);
         Voter.Mailbox.Wake();
         try

@@ -19,6 +19,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     private readonly NodeStatus status = new(parts, voter, parts.Log);
     private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private NodeCore core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty);
+    private bool wasPaused;
 
     /// <summary>What the core remembers; for any thread.</summary>
     public NodeState State => core.State;
@@ -41,6 +42,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         // Before the mailbox: the core knows of every end that is older than the look.
         if (parts.Looks.Latest is not { } seen) return null;
         while (voter.Mailbox.TryTake(out NodeInput? input)) core.Step(input);
+        if (wasPaused && !applied.State.Settings.Pause) parts.Actions.RereadData(seen);
+        wasPaused = applied.State.Settings.Pause;
         // Whatever the group does: where a certificate has ended it may have no quorum before a renewed one is taken.
         voter.Certificates.Look();
         // The log of an agent that was started again tells the past first. PostgreSQL has long had what was decided since, and must not be given that back.

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
@@ -49,6 +50,48 @@ public sealed class PauseTests(SharedCluster shared)
         await PauseAsync(cluster, false);
         await cluster.WholeAsync();
         Assert.Equal(epoch, await cluster.EpochAsync());
+    });
+
+    [Theory]
+    [InlineData("resume")]
+    [InlineData("restart")]
+    [InlineData("pg_ctl")]
+    public Task Files_that_an_operator_restores_in_pause_are_left_alone_and_then_used(string startedBy) => shared.RunAsync(async cluster =>
+    {
+        TestNode node = await cluster.ReplicaAsync();
+        string backup = Path.Combine(cluster.Root, $"backup-{startedBy}"), life = node.Life;
+        await PauseAsync(cluster, true);
+        ProcessControl.Signal(node.PostmasterId(), ProcessControl.SigInt);
+        await Wait.UntilAsync("PostgreSQL to stop", () => node.PostgresProcesses.Count == 0);
+        await Shell.MustAsync("mv", node.DataDirectory, backup);
+        await Shell.MustAsync("mkdir", "-m", "700", node.DataDirectory);
+
+        // Like the receiving rsync: in the data directory, without a terminal, and without the limit that marks the children of an agent.
+        string[] command = ["prlimit", "--locks=unlimited:", "sh", "-c", "read -r _ && cp -a \"$0/.\" . && echo copied && read -r _", backup];
+        using Process copy = Process.Start(
+            new ProcessStartInfo("setsid", command) { WorkingDirectory = node.DataDirectory, RedirectStandardInput = true, RedirectStandardOutput = true })!;
+        // The next agent finds an empty directory with the operator's shell in it.
+        node.KillAgent();
+        node.Start();
+        await Wait.UntilAsync("the agent to wait for data",
+            async () => (await node.GetAsync("/patroni")).Body.Contains("there are no data here", StringComparison.Ordinal));
+        Assert.False(copy.HasExited);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(node.DataDirectory));
+        await copy.StandardInput.WriteLineAsync();
+        Assert.Equal("copied", await copy.StandardOutput.ReadLineAsync());
+
+        if (startedBy == "restart")
+        {
+            ApiAnswer answer = await Rest.SendAsync(HttpMethod.Post, node.ApiUrl + "/restart", new JsonObject(), Wait.Seconds);
+            Assert.True(answer.Status == 200, answer.ToString());
+        }
+        if (startedBy == "pg_ctl") await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", node.DataDirectory, "-w", "start");
+        await PauseAsync(cluster, false);
+        await cluster.WholeAsync();
+        Assert.Equal(life, node.Life);
+        Assert.False(copy.HasExited);
+        copy.StandardInput.Close();
+        await copy.WaitForExitAsync();
     });
 
     [Fact]
