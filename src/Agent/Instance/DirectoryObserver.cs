@@ -16,7 +16,7 @@ namespace Patroni.Raft.Agent.Instance;
 internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, OwnerKeeper owner)
 {
     private const int HistoryEntries = 32;
-    private const long StoppedIntervalMs = 1000;
+    private const long UnusableIntervalMs = 1000;
     private volatile ManagedMark wantedMark;
     private string markedGroup = "";
     private bool isForgotten;
@@ -24,7 +24,7 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     private (long ActionNumber, long Exits) inspectedAt = (-1, -1);
     private long inspectedAtMs;
     private long exits;
-    private DateTime attachedAt;
+    private DateTime attachedAt, controlWrittenAt;
     private (Postmaster Postmaster, PresentData Data, ControlData? Control)? inUse;
     private (TimelineId Timeline, ImmutableArray<TimelineFork> Forks, ImmutableArray<SwitchNote> Notes) history = (default, [], []);
 
@@ -199,9 +199,10 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     private async Task InspectAsync(long actionNumber, CancellationToken cancellation)
     {
         // Operators repair, restore and mount directories while nothing runs in them, and nothing tells the agent.
-        bool again = (Data is UnusableData || !IsActionRunning()) && BootClock.NowMs - inspectedAtMs >= StoppedIntervalMs;
+        DateTime written = File.GetLastWriteTimeUtc(Path.Combine(instance.Settings.DataDir, "global", "pg_control"));
+        bool again = Data is UnusableData ? BootClock.NowMs - inspectedAtMs >= UnusableIntervalMs : written != controlWrittenAt && !IsActionRunning();
         if (Data is not null && inspectedAt == (actionNumber, exits) && !again) return;
-        inspectedAtMs = BootClock.NowMs;
+        (inspectedAtMs, controlWrittenAt) = (BootClock.NowMs, written);
         (long, long) at = (actionNumber, exits);
         try
         {
