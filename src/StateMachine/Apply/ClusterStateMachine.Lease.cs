@@ -89,10 +89,14 @@ public static partial class ClusterStateMachine
         // The same timeline under a further epoch keeps its recorded origin, or the lineage would forget where it left its parent.
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
+        // A restore abandons the timelines after its parent. Their promotions stay recorded, but their forks are no longer part of the leader's history.
+        ImmutableArray<Promotion> lineage = same is null && RestoresAncestor(context.State, c)
+            ? [.. context.State.Lineage.Select(old => old.Timeline > c.ParentTimeline ? old with { ParentTimeline = default, ForkLsn = default } : old)]
+            : context.State.Lineage;
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
-        context.State = context.State with { Lineage = Bounded(context.State.Lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
+        context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
         if (same is null) ChangeMember(context, c.Node, holder => holder with { HighWater = new(new(c.Timeline, c.ForkLsn), holder.Report.Incarnation) });
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);
@@ -120,10 +124,18 @@ public static partial class ClusterStateMachine
                 ? null
                 : Why.TimelineTaken.Of(c.Timeline, latest.Node, latest.ParentTimeline, latest.ForkLsn);
         }
-        return follows || c.ParentTimeline >= latest.Timeline
+        return follows || c.ParentTimeline >= latest.Timeline || RestoresAncestor(state, c)
             ? null
             : Why.OtherBranch.Of(c.Timeline, c.ParentTimeline, latest.Node, latest.Timeline);
     }
+
+    /// <summary>
+    /// Whether a leader that is already promoted reports a timeline that branches off an ancestor of the cluster's timeline. A restore does that. The winner
+    /// of an election may not.
+    /// </summary>
+    private static bool RestoresAncestor(ClusterState state, ReportPromoted c) =>
+        state is { FeatureLevel: >= AncestorRestoreLevel, Leadership: Led led } && c.ParentTimeline.IsKnown && c.ParentTimeline < led.Promotion.Timeline
+        && (state.Lineage.Any(old => old.ParentTimeline == c.ParentTimeline) || state.History.Any(left => left.Timeline == c.ParentTimeline));
 
     private static Outcome Checkpointed(ApplyContext context, ReportCheckpointed c)
     {
@@ -134,6 +146,9 @@ public static partial class ClusterStateMachine
         context.Record(rule, new LeaderCheckpointed(c.Node, c.Epoch, c.CheckpointLsn));
         return context.Accept();
     }
+
+    /// <summary>The feature level from which a restore may branch off an earlier timeline than the cluster's.</summary>
+    public const int AncestorRestoreLevel = 7;
 
     /// <summary>The words of PostgreSQL's own history files, which <c>GET /history</c> answers as Patroni does: a value of that format.</summary>
     private const string UsualSwitch = "no recovery target specified";

@@ -199,6 +199,8 @@ public static partial class NodeDecisions
         Lsn reached = standby.ReachedLsn;
         if (standby.Timeline < latest.Timeline && WhereLeft(view.State, standby.Timeline) is { } fork && reached > fork)
             return Diverged(view, led, $"timeline {standby.Timeline} was left at {fork} and its WAL goes on to {reached}");
+        if (RestoreRules.IsAbandoned(view.State, standby.Timeline))
+            return Diverged(view, led, $"timeline {standby.Timeline} is not in the history of the leader's timeline {latest.Timeline}");
         if (RaiseLimits(view, standby) is { } raise) return raise;
         NodeName? upstream = Upstream(view, led.Lease.Holder);
         string followed = upstream?.Value ?? "the archive";

@@ -83,8 +83,20 @@ public static class RestoreRules
             return $"the restored data are on timeline {data.Timeline}, and the cluster has come to timeline {led.Promotion.Timeline} since; restore them "
                 + $"once more";
         TimelineFork fork = data.History[^1];
-        return ClusterStateMachine.PromotionProblem(state, new(led.Lease.Epoch, self, data.Timeline, fork.Timeline, fork.SwitchLsn))?.Sentence;
+        if (ClusterStateMachine.PromotionProblem(state, new(led.Lease.Epoch, self, data.Timeline, fork.Timeline, fork.SwitchLsn)) is not { } problem)
+            return null;
+        if (fork.Timeline >= led.Promotion.Timeline) return problem.Sentence;
+        string branch = $"the restored data branch off timeline {fork.Timeline}";
+        return state.FeatureLevel < ClusterStateMachine.AncestorRestoreLevel
+            ? $"{branch}, and the cluster is on timeline {led.Promotion.Timeline}. Some members run a version that cannot return to an earlier timeline: "
+                + "upgrade all members, then accept the data again"
+            : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or see \"A new cluster "
+                + "from a backup\" in docs/backup.md";
     }
+
+    /// <summary>Whether a recorded promotion skipped a timeline, so that none of that timeline's own WAL is part of the leader's history.</summary>
+    internal static bool IsAbandoned(ClusterState state, TimelineId timeline) =>
+        state.Lineage.Any(promotion => promotion.ParentTimeline.IsKnown && promotion.ParentTimeline < timeline && timeline < promotion.Timeline);
 
     private static long Mebibytes(long bytes) => bytes / (1024 * 1024);
 }

@@ -94,6 +94,48 @@ public sealed class RestoreRulesTests
         Assert.Equal("rejoin.clone", NodeDecisions.Decide(back).Rule);
     }
 
+    private static readonly RestoredData FromFirstTimeline = new(TestCluster.SystemIdentifier, new(3), [new(new(1), new(800))]);
+
+    private static TestCluster RestoredOnce(TestCluster cluster)
+    {
+        cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, A, new(2), new(1), new(500)));
+        return cluster;
+    }
+
+    [Fact]
+    public void A_second_restore_may_branch_off_the_timeline_that_the_first_one_left()
+    {
+        TestCluster cluster = RestoredOnce(TestCluster.Led("a", "b", "c").Upgraded());
+        Assert.Null(RestoreRules.WhyNotTaken(cluster.State, A, 0, FromFirstTimeline));
+        cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, A, new(3), new(1), new(800)));
+
+        PresentData Standby(uint timeline, ulong end) => new(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(timeline), true, true, new(end));
+        Assert.Null(NodeDecisions.WhyDiverged(cluster.State, Standby(1, 700)));
+        Assert.NotNull(NodeDecisions.WhyDiverged(cluster.State, Standby(1, 900)));
+        Assert.NotNull(NodeDecisions.WhyDiverged(cluster.State, Standby(2, 600)));
+        RestoredData abandoned = new(TestCluster.SystemIdentifier, new(4), [new(new(1), new(500)), new(new(2), new(600))]);
+        Assert.Contains("not an ancestor", RestoreRules.WhyNotTaken(cluster.State, A, 0, abandoned));
+    }
+
+    [Fact]
+    public void An_earlier_timeline_is_refused_until_all_members_are_upgraded()
+    {
+        TestCluster cluster = RestoredOnce(TestCluster.Led("a", "b", "c"));
+        Assert.Contains("upgrade all members", RestoreRules.WhyNotTaken(cluster.State, A, 0, FromFirstTimeline));
+        cluster.Refuse(OutcomeCode.Invalid, new ReportPromoted(cluster.Lease.Epoch, A, new(3), new(1), new(800)));
+    }
+
+    [Fact]
+    public void The_winner_of_an_election_may_not_branch_off_an_earlier_timeline()
+    {
+        TestCluster cluster = RestoredOnce(TestCluster.Led("a", "b", "c").Upgraded());
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", 600, 2, history: new TimelineFork(new(1), new(500))));
+        cluster.Close();
+        cluster.Renew(600);
+        cluster.Refuse(OutcomeCode.Invalid, new ReportPromoted(cluster.Lease.Epoch, B, new(3), new(1), new(800)));
+    }
+
     private static RestoreSite Site(string? obstacle = null, params string[] tablespaces) =>
         new([new("/data", 2000L << 20, 1000L << 20)], [.. tablespaces], obstacle) { ServerVersion = 150018 };
 
