@@ -5,9 +5,11 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Restoring;
 
@@ -17,12 +19,18 @@ namespace Patroni.Raft.Cli.Restoring;
 /// </summary>
 internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, PostgresSettings settings, Terminal terminal)
 {
-    private const int PatienceMs = 20_000;
+    private const int PatienceMs = 20_000, LogTailBytes = 3000;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
     private readonly RestoredCopy copy = new(settings);
 
     /// <summary>Nothing is asked.</summary>
     public bool IsForced { get; init; }
+
+    /// <summary>The timeline that the operator selected; null to choose it by the target.</summary>
+    public TimelineId? Timeline { get; init; }
+
+    /// <summary>Only backups that ended before this time are used.</summary>
+    public DateTimeOffset? BackupBefore { get; init; }
 
     /// <summary>Restores beside the data in use, which nobody notices.</summary>
     public async Task BeginAsync(RecoveryTarget target, string? name, CancellationToken cancellation)
@@ -40,6 +48,13 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(refusal);
         }
 
+        var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
+        var (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, Timeline, ends, cancellation));
+        if (plan is null)
+        {
+            throw new CliException(unplanned!);
+        }
+
         terminal.Output.WriteLine($"The data of {settings.Scope} as of {target} are restored into {copy.DataDir}, by bootstrap.{method.Name}.");
         terminal.Output.WriteLine("PostgreSQL goes on meanwhile, and nothing changes before you have looked at them and accepted them.");
         Confirm("Do you want to begin?");
@@ -53,13 +68,20 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         try
         {
             terminal.Output.WriteLine("Waiting until the archive has everything up to now ...");
-            if (await AskPostgresAsync(() => copy.ArchiveAsync(interrupted.Token)) is { } behind)
+            var (archived, behind) = await AskPostgresAsync(() => copy.ArchiveAsync(interrupted.Token));
+            if (behind is not null)
             {
-                terminal.Error.WriteLine($"Warning: {behind}. What was written last may not be restored");
+                terminal.Error.WriteLine($"Warning: {behind}. The restore fails if it needs WAL that is not in the archive");
+            }
+            else if (archived is null && target == RecoveryTarget.Latest)
+            {
+                terminal.Error.WriteLine("Warning: archive_mode is off, so the restore cannot verify that it gets all WAL. Check the time of the last "
+                    + "restored transaction before you accept the data");
             }
 
+            plan = plan with { Archived = archived, BackupBefore = BackupBefore };
             terminal.Output.WriteLine("Restoring ...");
-            problem = await copy.MakeAsync(method, target, line => terminal.Output.WriteLine("  " + line), interrupted.Token);
+            problem = await copy.MakeAsync(method, plan, line => terminal.Output.WriteLine("  " + line), interrupted.Token);
         }
         catch (OperationCanceledException)
         {
@@ -72,6 +94,12 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         if (problem is not null)
         {
+            // The log is removed with the copy, and only the log has the messages of restore_command.
+            if (File.Exists(copy.LogFile))
+            {
+                terminal.Error.WriteLine($"The end of the recovery log:\n{DurableFile.Tail(copy.LogFile, LogTailBytes).TrimEnd()}");
+            }
+
             throw new CliException($"{problem}. Nothing has changed{(copy.Remove() is { } left ? $"; {left}" : "")}");
         }
 
@@ -96,7 +124,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         if (await copy.RecoverAsync(note, cancellation) is { } problem)
         {
-            throw new CliException($"the restored data do not start: {problem}");
+            throw new CliException($"the restored data cannot be used: {problem}");
         }
 
         note = copy.Note!;
@@ -105,6 +133,11 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             $"The data as of {note.Target} are restored{(string.IsNullOrEmpty(last) ? "" : $"; their last transaction is of {last}")}. Look at them, on this "
                 + $"machine:");
         terminal.Output.WriteLine($"  {copy.PsqlCommand(note)}");
+        if (note.Timeline.IsKnown)
+        {
+            terminal.Output.WriteLine($"Recovery followed timeline {note.Timeline}.");
+        }
+
         terminal.Output.WriteLine("Then choose:");
         terminal.Output.WriteLine("  patroni-raft restore --accept      makes them the cluster's, with one restart; the former data are kept");
         terminal.Output.WriteLine("  patroni-raft restore --to TIME     restores another time instead");
@@ -138,6 +171,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException($"{unread}. Nothing has changed");
         }
 
+        await copy.CommitOnPrimaryAsync(cancellation);
         var answer = await Busy.WhileAsync($"restarting {node.Name}",
             () => cluster.Api.ChangeOnlyAsync(ClusterView.Api(view.Leader!)!, HttpMethod.Post, "/restart",
             SettingMap.Empty.With("restored", new SettingScalar("true", SettingScalarKind.Boolean)), cancellation), terminal);

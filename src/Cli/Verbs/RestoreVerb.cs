@@ -16,6 +16,9 @@ internal static class RestoreVerb
         var to = new Option<string?>("--to") { Description = "Restore what was committed until this time (ISO 8601)", HelpName = "TIME" };
         var named = new Option<string?>("--to-name") { Description = "Restore to a point that pg_create_restore_point named", HelpName = "POINT" };
         var latest = new Option<bool>("--latest") { Description = "Restore all that the archive has" };
+        var timeline = new Option<uint?>("--timeline")
+        { Description = "With --to or --to-name: follow this timeline instead of choosing one", HelpName = "NUMBER" };
+        var before = new Option<string?>("--backup-before") { Description = "Start from a backup that ended before this time (ISO 8601)", HelpName = "TIME" };
         var accept = new Option<bool>("--accept") { Description = "Make the restored data the cluster's; its former data are kept" };
         var cancel = new Option<bool>("--cancel") { Description = "Remove the restored data; nothing has changed" };
         var method = new Option<string?>("--method")
@@ -23,12 +26,21 @@ internal static class RestoreVerb
         var name = new Option<string?>("--name") { Description = "This node, in a file for the whole cluster", HelpName = "NAME" };
         var force = ClusterVerb.Force();
         var command = new Command("restore", "Take the whole cluster back to an earlier time; run it on the primary's machine")
-            { to, named, latest, accept, cancel, method, name, force };
+            { to, named, latest, timeline, before, accept, cancel, method, name, force };
         command.Validators.Add(result =>
         {
-            if (new Option[] { to, named, latest, accept, cancel }.Count(option => result.GetResult(option) is { Implicit: false }) > 1)
+            int Given(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
+            if (Given(to, named, latest, accept, cancel) > 1)
             {
                 result.AddError("--to, --to-name, --latest, --accept and --cancel are mutually exclusive.");
+            }
+            else if (Given(timeline) > Given(to, named))
+            {
+                result.AddError("--timeline requires --to or --to-name.");
+            }
+            else if (Given(before) > Given(to, named, latest))
+            {
+                result.AddError("--backup-before requires --to, --to-name or --latest.");
             }
         });
         root.Subcommands.Add(command);
@@ -37,7 +49,12 @@ internal static class RestoreVerb
             var node = Node(client.File(parsed), parsed.GetValue(name));
             using var cluster = client.Open(parsed, client.File(parsed) ?? node.Source);
             var settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(stop))));
-            var restore = new Restore(cluster, node, settings, terminal) { IsForced = parsed.GetValue(force) };
+            var restore = new Restore(cluster, node, settings, terminal)
+            {
+                IsForced = parsed.GetValue(force),
+                Timeline = parsed.GetValue(timeline) is { } number ? new(number) : null,
+                BackupBefore = ClusterVerb.Scheduled(parsed.GetValue(before)),
+            };
             var target = parsed.GetValue(to) is { } time ? RecoveryTarget.At(Past(time))
                 : parsed.GetValue(named) is { } point ? RecoveryTarget.Named(point)
                 : parsed.GetValue(latest) ? RecoveryTarget.Latest : null;

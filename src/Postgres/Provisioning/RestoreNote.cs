@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
@@ -19,6 +20,9 @@ public sealed record RecoveryTarget(string Parameter, string Value)
     /// <summary>A point that <c>pg_create_restore_point</c> named.</summary>
     public static RecoveryTarget Named(string name) => new("recovery_target_name", name);
 
+    /// <summary>The time of a target that is one; otherwise null.</summary>
+    public DateTimeOffset? Time => Parameter == "recovery_target_time" ? DateTimeOffset.Parse(Value, CultureInfo.InvariantCulture) : null;
+
     /// <summary>For the command that chooses the backup: <c>--target-time=...</c>; null when any will do.</summary>
     internal string? Argument => Parameter.Length == 0 ? null : $"--{Parameter["recovery_".Length..].Replace('_', '-')}={Value}";
 
@@ -36,6 +40,10 @@ public sealed record RestoreNote(RecoveryTarget Target)
     public bool IsFilled { get; init; }
     /// <summary>How its PostgreSQL gets WAL.</summary>
     public string RestoreCommand { get; init; } = "";
+    /// <summary>The timeline that recovery follows; unknown in a note of an earlier version, which followed the latest.</summary>
+    public TimelineId Timeline { get; init; }
+    /// <summary>WAL of that timeline that the archive must have; null when none is known.</summary>
+    public ArchivedWal? Archived { get; init; }
     /// <summary>The directory of its PostgreSQL's socket.</summary>
     public string Sockets { get; init; } = "";
     /// <summary>Where the data that are in use go when it takes their place; empty until it was accepted.</summary>
@@ -44,7 +52,7 @@ public sealed record RestoreNote(RecoveryTarget Target)
     /// <summary>As a file: a line for each, a word and its value.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture,
         $"begun {Begun.ToUnixTimeSeconds()}\ntarget {Target.Parameter}={Line(Target.Value)}\nfilled {IsFilled}\nrestore_command "
-            + $"{Line(RestoreCommand)}\nsockets {Sockets}\nkept_at {KeptAt}\n");
+            + $"{Line(RestoreCommand)}\nsockets {Sockets}\nkept_at {KeptAt}\ntimeline {Timeline}\narchived {Archived?.Segment} {Archived?.End}\n");
 
     internal static RestoreNote? Parse(string? text)
     {
@@ -59,6 +67,8 @@ public sealed record RestoreNote(RecoveryTarget Target)
                 long.TryParse(values.GetValueOrDefault("begun"), NumberStyles.None, CultureInfo.InvariantCulture, out long seconds) ? seconds : 0),
             IsFilled = values.GetValueOrDefault("filled") == bool.TrueString,
             RestoreCommand = values.GetValueOrDefault("restore_command", ""),
+            Timeline = new(uint.TryParse(values.GetValueOrDefault("timeline"), NumberStyles.None, CultureInfo.InvariantCulture, out uint id) ? id : 0),
+            Archived = values.GetValueOrDefault("archived", "").Split(' ') is [var segment, var end] && Lsn.TryParse(end, out Lsn lsn) ? new(segment, lsn) : null,
             Sockets = values.GetValueOrDefault("sockets", ""),
             KeptAt = values.GetValueOrDefault("kept_at", ""),
         };

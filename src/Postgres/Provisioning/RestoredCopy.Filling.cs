@@ -3,6 +3,7 @@ using System.Globalization;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -11,27 +12,59 @@ namespace Patroni.Raft.Postgres.Provisioning;
 public sealed partial class RestoredCopy
 {
     private const string Automatic = "postgresql.auto.conf", NoSpace = "the disk was about to fill up, which PostgreSQL needs to go on";
+    private const string CurrentSegment = "SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
+
+    private string RequestsFile => Path.Combine(Place, "wal-requests");
 
     /// <summary>
     /// Fills the copy by the user's command, recovers it to the target and leaves its PostgreSQL running; returns why that failed. Whatever was restored
-    /// before is removed first.
+    /// before is removed first. Backup tools choose by time alone, so when a backup cannot lead to the target, the command is asked for the one before it.
     /// </summary>
     /// <param name="method">The command and its recovery settings.</param>
-    /// <param name="target">How far.</param>
-    /// <param name="tell">Gets each line that the command writes.</param>
+    /// <param name="plan">The target and the timeline.</param>
+    /// <param name="tell">Gets each line that the command writes, and why an earlier backup is tried.</param>
     /// <param name="cancellation">Kills what runs.</param>
-    public async Task<string?> MakeAsync(CustomBootstrap method, RecoveryTarget target, Action<string> tell, CancellationToken cancellation)
+    public async Task<string?> MakeAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
+    {
+        (string Why, DateTimeOffset Time)? rejected = null;
+        while (true)
+        {
+            if (await RestoreBackupAsync(method, plan, tell, cancellation) is { } unfilled)
+                return rejected is { Why: var why } ? $"{why}. No earlier backup could be restored: {unfilled}" : unfilled;
+            (ControlData? backup, string? error) = await ReadAsync(cancellation);
+            if (backup is null) return error;
+            DateTimeOffset time = BackupTime();
+            if (rejected is { } last && time >= last.Time)
+                return $"{last.Why}. bootstrap.{method.Name} restored no earlier backup: its command must choose the backup by --target-time";
+            string? problem = $"the backup of {RecoveryTarget.At(time)} (timeline {backup.CheckpointTimeline}, checkpoint {backup.CheckpointLocation}) is not "
+                + $"in the history of timeline {plan.History.Timeline}";
+            if (plan.CanStartFrom(backup.CheckpointTimeline, backup.CheckpointLocation))
+            {
+                problem = await RecoverBackupAsync(method, plan, backup, cancellation);
+                // Only the WAL knows where a restore point is. One that does not follow this backup may precede it.
+                if (problem is null || plan.Target.Time is not null || plan.Target == RecoveryTarget.Latest || Note is not { } note
+                    || !Check(note).ReachedEndOfArchive) return problem;
+            }
+            tell($"The backup of {RecoveryTarget.At(time)} does not lead to {plan.Target} on timeline {plan.History.Timeline}. Trying the backup before it ...");
+            rejected = (problem, time);
+            plan = plan with { BackupBefore = time };
+        }
+    }
+
+    private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
         if (Remove() is { } left) return left;
         if (PartsOutside().FirstOrDefault(Path.Exists) is { } stranger) return $"{stranger} is there and was not made by this program: move it away";
         StateDirectory.Create(Place);
         Directory.CreateDirectory(DataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        var note = new RestoreNote(target) { Begun = DateTimeOffset.UtcNow };
-        Write(note);
+        Write(new(plan.Target) { Begun = DateTimeOffset.UtcNow });
         if (method.MapTablespaces && await PrepareTablespacesAsync(cancellation) is { } unprepared) return unprepared;
-        if (await FillAsync(method, target, tell, cancellation) is { } unfilled) return unfilled;
-        (ControlData? control, string? error) = await ReadAsync(cancellation);
-        if (control is null) return error;
+        return await FillAsync(method, plan, tell, cancellation);
+    }
+
+    private async Task<string?> RecoverBackupAsync(CustomBootstrap method, RecoveryPlan plan, ControlData backup, CancellationToken cancellation)
+    {
+        if (Note is not { } note) return "the restore was cancelled";
         if (WhyWalIsElsewhere(method.Name) is { } elsewhere) return elsewhere;
         if (method.MapTablespaces && ArrangeTablespaces(method.Name) is { } astray) return astray;
         AddHistories();
@@ -43,7 +76,9 @@ public sealed partial class RestoredCopy
             return $"nothing says how WAL comes from the archive: set restore_command in bootstrap.{method.Name}.recovery_conf or postgresql.recovery_conf";
         // What was set there at the time of the backup is for a server that others use.
         DurableFile.Write(automatic, "");
-        note = note with { RestoreCommand = restore, IsFilled = true };
+        TimelineId timeline = await ChooseTimelineAsync(plan, backup, restore, cancellation);
+        ArchivedWal? archived = plan.Archived is { } wal && ArchivedWal.TimelineOf(wal.Segment) == timeline ? wal : null;
+        note = note with { RestoreCommand = restore, IsFilled = true, Timeline = timeline, Archived = archived };
         Write(note);
         return await RecoverAsync(note, cancellation);
     }
@@ -58,8 +93,9 @@ public sealed partial class RestoredCopy
         {
             if (Controller.VerifyStopped(out InstanceProcesses others) is null) return $"{DataDir} is in use: {others}";
             RemoveSockets(note);
-            // Once it was promoted and stopped nothing is left to be recovered.
-            if (note.Sockets.Length == 0 || control.State != ClusterRunState.ShutDown) SignalFiles.RequestRecovery(DataDir);
+            // PostgreSQL keeps the signal file until it is promoted. After that, the copy has left the timeline that recovery would follow.
+            if (note.Sockets.Length == 0) SignalFiles.RequestRecovery(DataDir);
+            if (SignalFiles.HasRecovery(DataDir)) File.Delete(RequestsFile);
             // Whoever was told to take it must not take it while it is in use.
             note = note with { Sockets = Bootstrap.PrivateDirectory(), KeptAt = "" };
             Write(note);
@@ -76,18 +112,27 @@ public sealed partial class RestoredCopy
                 Controller.Fence(FenceLimit);
                 return NoSpace;
             }
-            if (await AskAsync(note, "SELECT pg_catalog.pg_is_in_recovery()", cancellation) == bool.FalseString) return null;
+            // Every login before the promotion is refused, and would bury the messages of restore_command in the log.
+            if (PostmasterPidFile.Read(DataDir) is { State: PostmasterState.Ready } && await AskAsync(note, CurrentSegment, cancellation) is { } segment)
+                return WhyIncomplete(note, ArchivedWal.TimelineOf(segment), control);
             await Task.WhenAny(postmaster.Exited, Task.Delay(Look, cancellation));
             cancellation.ThrowIfCancellationRequested();
         }
         return await Controller.WaitReadyAsync(postmaster, TimeSpan.Zero, cancellation) is StartProgress.Exited { GaveUp: true } exited
-            ? WhyNoLink(exited.LastLogLines, note.Target) ?? exited.Why
+            ? WhyNoLink(exited.LastLogLines, note.Target) ?? Check(note).WhyStopped() ?? exited.Why
             : $"PostgreSQL ended while it recovered: see {LogFile}";
     }
 
-    private async Task<string?> FillAsync(CustomBootstrap method, RecoveryTarget target, Action<string> tell, CancellationToken cancellation)
+    private RecoveryCheck Check(RestoreNote note) => new(note, RestoreCommand.ParseFailures(DurableFile.ReadOrNull(RequestsFile)));
+
+    private string? WhyIncomplete(RestoreNote note, TimelineId promoted, ControlData control) =>
+        TimelineHistory.Parse(promoted, DurableFile.ReadOrNull(HistoryFile(promoted)) ?? "") is { Ancestors: [.., var fork] }
+            ? Check(note).WhyIncomplete(fork.SwitchPoint, control.MajorVersion)
+            : $"the end of the recovery is unknown, because {HistoryFile(promoted)} is missing or damaged. Run the restore again";
+
+    private async Task<string?> FillAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
-        string?[] arguments = [target.Argument, method.MapTablespaces ? $"--tablespaces={Entries}" : null];
+        string?[] arguments = [.. plan.Arguments, method.MapTablespaces ? $"--tablespaces={Entries}" : null];
         (ChildSpec? spec, string? error) = Bootstrap.CommandOf(method, settings.Scope, DataDir, arguments.OfType<string>());
         if (spec is null) return error;
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -133,7 +178,8 @@ public sealed partial class RestoredCopy
             new("unix_socket_permissions", "0700"),
             new("port", settings.Port.ToString(CultureInfo.InvariantCulture)), new("cluster_name", $"{settings.Scope} restored"),
             // Nobody but people sees it, and the archive is that of the cluster.
-            new("archive_mode", "off"), new("restore_command", note.RestoreCommand), new("recovery_target_timeline", "latest"),
+            new("archive_mode", "off"), new("restore_command", RestoreCommand.Recording(note.RestoreCommand, RequestsFile)),
+            new("recovery_target_timeline", note.Timeline.IsKnown ? note.Timeline.ToString() : "latest"),
             .. new[] { "max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction" }.Select(
                 name => new KeyValuePair<string, string>(name, limits[name])),
         ];

@@ -96,14 +96,17 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
 
     /// <summary>
     /// Brings everything that was written until now into the archive, with a commit behind it: a recovery to a time goes on until it finds a later one.
-    /// Returns why it is not there; null when it is, or when PostgreSQL itself archives nothing.
+    /// Returns the segment that ends it, or null when PostgreSQL itself archives nothing, and why that segment is not in the archive yet.
     /// </summary>
-    public async Task<string?> ArchiveAsync(CancellationToken cancellation)
+    public async Task<(ArchivedWal? Wal, string? Problem)> ArchiveAsync(CancellationToken cancellation)
     {
         await using LocalServer server = LocalServer.Of(settings, null);
-        if (await server.ScalarAsync("SHOW archive_mode", cancellation) == "off") return null;
+        if (await server.ScalarAsync("SHOW archive_mode", cancellation) == "off") return (null, null);
         string? begin = await server.ScalarAsync("SELECT pg_catalog.clock_timestamp()::text FROM pg_catalog.txid_current()", cancellation);
-        string? segment = await server.ScalarAsync("SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_switch_wal())", cancellation);
+        Lsn end = Lsn.Parse((await server.ScalarAsync("SELECT pg_catalog.pg_switch_wal()::text", cancellation))!);
+        // The last byte, because the end of a record may be the start of the next segment.
+        string segment = (await server.ScalarAsync($"SELECT pg_catalog.pg_walfile_name('{new Lsn(end.Value - 1)}')", cancellation))!;
+        var wal = new ArchivedWal(segment, end);
         string progress = $"""
             SELECT CASE WHEN last_archived_wal COLLATE "C" >= '{segment}' THEN 'done' WHEN last_failed_time > '{begin}' THEN 'failed' ELSE '' END FROM pg_catalog.pg_stat_archiver
             """;
@@ -114,14 +117,30 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
             while (true)
             {
                 string? state = await server.ScalarAsync(progress, limit.Token);
-                if (state == "done") return null;
-                if (state == "failed") return "archive_command fails: see PostgreSQL's log";
+                if (state == "done") return (wal, null);
+                if (state == "failed") return (wal, "archive_command fails: see PostgreSQL's log");
                 await Task.Delay(Look, limit.Token);
             }
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            return $"{segment} is not archived after {ArchiveLimit.TotalMinutes:0} minutes";
+            return (wal, $"{segment} is not archived after {ArchiveLimit.TotalMinutes:0} minutes");
+        }
+    }
+
+    /// <summary>
+    /// Writes a last commit on the timeline that an accepted restore abandons. A later recovery to a time on that timeline needs a commit after that time.
+    /// </summary>
+    public async Task CommitOnPrimaryAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, FenceLimit);
+            await server.ScalarAsync("SELECT pg_catalog.txid_current()", cancellation);
+        }
+        catch (Exception e) when (e is NpgsqlException or SocketException or TimeoutException)
+        {
+            // A damaged primary must not prevent its own replacement.
         }
     }
 
@@ -160,6 +179,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         if (await Controller.StopAsync(StopMode.Fast, settings.PgCtlTimeout, cancellation) is not StopResult.Stopped)
             return $"the restored PostgreSQL did not stop within {settings.PgCtlTimeout.TotalSeconds:0} s";
         ForgetDropped(spaces ?? "");
+        MarkAsRestored();
         if (MoveWal() is { } unmoved) return unmoved;
         // A method may have left much to be written, for which nobody shall wait while the cluster has no primary.
         DirectoryWork.Sync(DataDir);

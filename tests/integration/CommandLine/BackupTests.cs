@@ -150,7 +150,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
 
     private static string? Linked(string dataDir) => new FileInfo(Path.Combine(dataDir, "pg_wal")).LinkTarget;
 
-    private static string Psql(string told) => told.Split('\n').Single(static line => line.StartsWith("  psql ", StringComparison.Ordinal));
+    internal static string Psql(string told) => told.Split('\n').Single(static line => line.StartsWith("  psql ", StringComparison.Ordinal));
 
     /// <summary>One cluster for both, and the machines of the page: its nodes, and the one of Barman, which <c>ssh</c> finds here.</summary>
     public sealed class Machines : IAsyncLifetime

@@ -12,7 +12,7 @@ public sealed class RestoreNoteTests
         var note = new RestoreNote(RecoveryTarget.At(new(2026, 12, 23, 22, 10, 0, TimeSpan.FromHours(1))))
         {
             Begun = DateTimeOffset.FromUnixTimeSeconds(1_790_000_000), IsFilled = true, RestoreCommand = "get 'a b' %f \"%p\"", Sockets = "/tmp/prb-1",
-            KeptAt = "/data.before-restore-1",
+            KeptAt = "/data.before-restore-1", Timeline = new(10), Archived = new("0000000A0000000000000005", new(0x5000100)),
         };
         Assert.Equal(note, RestoreNote.Parse(note.ToString()));
         Assert.Equal(new(RecoveryTarget.Latest),

@@ -1,0 +1,50 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Postgres.Processes;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>A WAL segment that <c>restore_command</c> did not deliver.</summary>
+/// <param name="Segment">Its file name.</param>
+/// <param name="Status">The exit status of the command.</param>
+internal sealed record FailedFetch(string Segment, int Status);
+
+/// <summary>Runs the user's <c>restore_command</c> so that its failures are known without reading PostgreSQL's log.</summary>
+internal static partial class RestoreCommand
+{
+    /// <summary>The same command for PostgreSQL, which also logs each request and its status. A file in <c>pg_wal</c> counts as delivered.</summary>
+    public static string Recording(string command, string requestsFile) =>
+        $"/bin/sh -c {Quote(command)}; s=$?; r=$s; [ -f pg_wal/%f ] && r=0; echo \"%f $r\" >>{Quote(requestsFile.Replace("%", "%%"))}; exit $s";
+
+    /// <summary>
+    /// The segments in that log that were not delivered. PostgreSQL asks for the newest timeline first, and may repeat a request. A successful repetition
+    /// makes up for a failure, but the same segment of a parent timeline does not.
+    /// </summary>
+    public static IReadOnlyList<FailedFetch> ParseFailures(string? text) =>
+    [
+        .. Request().Matches(text ?? "")
+            .Select(static line => new FailedFetch(line.Groups[1].Value, int.Parse(line.Groups[2].Value, CultureInfo.InvariantCulture)))
+            .GroupBy(static request => request.Segment[8..])
+            .Where(static tries => tries.FirstOrDefault(static request => request.Status == 0)?.Segment != tries.First().Segment)
+            .Select(static tries => tries.First()),
+    ];
+
+    /// <summary>Whether the command delivers a segment to a data directory in which no server runs.</summary>
+    public static async Task<bool> CanFetchAsync(string command, string segment, string dataDir, CancellationToken cancellation)
+    {
+        const string Destination = "pg_wal/RECOVERYXLOG";
+        string line = Placeholder().Replace(command, found => found.Value switch { "%f" => segment, "%p" => Destination, "%r" => new('0', 24), _ => "%" });
+        ToolResult result = await Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = dataDir }, cancellation: cancellation);
+        File.Delete(Path.Combine(dataDir, Destination));
+        cancellation.ThrowIfCancellationRequested();
+        return result.IsSuccess;
+    }
+
+    private static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
+
+    [GeneratedRegex("^([0-9A-F]{24}) ([0-9]{1,3})$", RegexOptions.Multiline)]
+    private static partial Regex Request();
+
+    [GeneratedRegex("%[fpr%]")]
+    private static partial Regex Placeholder();
+}
