@@ -100,6 +100,7 @@ public static class DataPermits
         if (state.LatestPromotion is not { } latest) return false;
         // WAL of the leader's timeline may have arrived before recovery found that it cannot switch to it.
         TimelineId timeline = view.Server is StandbyServer standby ? standby.Timeline : data.Timeline;
-        return timeline < latest.Timeline && (NodeDecisions.WhereLeft(state, timeline) is not null || timeline < state.Lineage[0].Timeline);
+        return timeline < latest.Timeline
+            && (NodeDecisions.WhereLeft(state, timeline) is not null || RestoreRules.IsAbandoned(state, timeline) || timeline < state.Lineage[0].Timeline);
     }
 }
