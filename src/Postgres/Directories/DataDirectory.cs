@@ -75,7 +75,7 @@ public static class DataDirectory
             return simple;
         }
         if (DirectoryWork.Find(settings.StateDirectory, path) is { Kind: DirectoryWorkKind.Rewind }) UnfinishedRewind.TrySettle(settings);
-        if (DirectoryWork.Find(settings.StateDirectory, path) is { } work) return Marked(settings, work);
+        if (DirectoryWork.Find(settings.StateDirectory, path) is { } work) return await MarkedAsync(settings, work, cancellation);
         if (ReadMajorVersion(path, out string problem) is not { } version)
             return new DirectoryState.NotADataDirectory($"{problem}: set postgresql.data_dir to a directory of its own, or empty this one if nobody needs that");
         (int? binary, string? error) = await ServerBinaries.MajorVersionAsync(settings, cancellation);
@@ -101,7 +101,7 @@ public static class DataDirectory
     /// </summary>
     public static bool IsRestoredBackup(string dataDir) => WasNeverStarted(dataDir) && !FreshCopy.Is(dataDir) && ReadMajorVersion(dataDir, out _) >= 15;
 
-    private static DirectoryState Marked(PostgresSettings settings, DirectoryWork work)
+    private static async Task<DirectoryState> MarkedAsync(PostgresSettings settings, DirectoryWork work, CancellationToken cancellation)
     {
         string mark = DirectoryWork.PathIn(settings.StateDirectory);
         string next = $"If {work.DataDir} holds complete data, remove {mark}; otherwise empty the data directory, and the agent clones it";
@@ -110,7 +110,9 @@ public static class DataDirectory
         if (!WorkEvidence.Matches(work))
             return new DirectoryState.Unreadable(
                 $"{mark} records unfinished work ({work.Kind}), but the data directory may have been replaced or started since. {next}");
-        string? reason = UnfinishedRewind.WhyNotRepeatable(work);
+        string? reason = work is { Kind: DirectoryWorkKind.Rewind, HasEnded: false, IsRecoveringStandby: false }
+            ? UnfinishedRewind.WhyNotRepeatable(work, (await ReadControlDataAsync(settings, cancellation)).Control)
+            : null;
         return new DirectoryState.HalfDone(work) { MustBeCloned = reason is null || work.Error is null ? reason : $"{reason} (first error at {work.Error})" };
     }
 

@@ -43,11 +43,12 @@ internal static class UnfinishedRewind
     }
 
     /// <summary>Why the directory is provably unusable and pg_rewind cannot repair it; null otherwise. The mark must match the files.</summary>
-    internal static string? WhyNotRepeatable(DirectoryWork work)
+    internal static string? WhyNotRepeatable(DirectoryWork work, ControlData? control)
     {
-        if (work is not { Kind: DirectoryWorkKind.Rewind, HasEnded: false, IsRecoveringStandby: false }) return null;
-        // pg_rewind writes this file last. A second run would find nothing to do and exit with 0, after its crash recovery had ruined the directory.
-        if (DataDirectory.WasNeverStarted(work.DataDir)) return "pg_rewind was interrupted in its last step and cannot be run again";
+        // pg_rewind starts from a clean shutdown, and writes backup_label and this state last. A second run would find nothing to do and exit with 0, after
+        // its crash recovery had ruined the directory.
+        if (DataDirectory.WasNeverStarted(work.DataDir) || control is { State: ClusterRunState.InArchiveRecovery })
+            return "pg_rewind was interrupted in its last step and cannot be run again";
         if (work.Before is not { } before || before.Retake(work.DataDir) is var now && now.Databases == before.Databases) return null;
         return now.Wal != before.Wal ? "pg_rewind failed after it had overwritten data files and the WAL that another run needs"
             : now.Boot != before.Boot ? "the machine restarted after pg_rewind had overwritten data files, and another run would not find lost writes"

@@ -70,7 +70,7 @@ public sealed class RewindTwiceTests
         await RewindAndDieAsync(a, b, "exit 1");
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
         Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind));
-        // Without backup_label, the fingerprint shows that the WAL for another run is gone.
+        // Where backup_label has gone already, the control file tells.
         File.Delete(Path.Combine(a.Settings.DataDir, "backup_label"));
         Assert.NotNull(Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).MustBeCloned);
         Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, a.Controller.VerifyStopped()!, Permits.Rewind));
