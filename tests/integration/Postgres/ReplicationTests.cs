@@ -345,7 +345,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
         VerifiedStopped proof = await a.StopAsync();
         Assert.IsType<RewindResult.Impossible>(await a.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind));
         Rewinder off = new(a.Settings with { UsePgRewind = false }, Microsoft.Extensions.Logging.Abstractions.NullLogger<Rewinder>.Instance);
-        Assert.IsType<RewindResult.Impossible>(await off.RunAsync(b.Settings.ConnectAddress, proof));
+        Assert.IsType<RewindResult.Impossible>(await off.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind));
         Assert.IsType<RewindResult.Failed>(await a.Rewinder.RunAsync(new("127.0.0.1", Ports.Free()), proof, Permits.Rewind));
     }
 

@@ -37,7 +37,7 @@ public sealed class RewindTwiceTests
         await File.WriteAllTextAsync(tool, $"#!/bin/sh\n'{target.Settings.Binary("pg_rewind")}' \"$@\" && {wrong}\n");
         File.SetUnixFileMode(tool, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         Rewinder dies = new(target.Settings with { BinName = target.Settings.BinName.SetItem("pg_rewind", tool) }, NullLogger<Rewinder>.Instance);
-        RewindResult result = await dies.RunAsync(source.Settings.ConnectAddress, target.Controller.VerifyStopped()!, Known);
+        RewindResult result = await dies.RunAsync(source.Settings.ConnectAddress, target.Controller.VerifyStopped()!, Permits.Rewind, Known);
         Assert.True(result is RewindResult.Failed { DirectoryIsHalfDone: true }, result.ToString());
         Assert.True(DataDirectory.WasNeverStarted(target.Settings.DataDir), "pg_rewind did not come to its end");
     }
