@@ -1,4 +1,5 @@
 using Patroni.Raft.ChaosTests.Checking;
+using Patroni.Raft.StateMachine.Narrative;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -193,5 +194,36 @@ public sealed class CheckerTests
         });
         Assert.Empty(verdict.Anomalies);
         Assert.Equal(1, verdict.Vanished);
+    }
+
+    [Theory]
+    [InlineData(LossKind.Nothing, true)]
+    [InlineData(LossKind.NothingAcknowledged, true)]
+    [InlineData(LossKind.Possible, false)]
+    [InlineData(LossKind.Known, false)]
+    public void Explain_must_admit_the_loss_of_an_append(LossKind claimed, bool isDenied) => MustFind(new()
+    {
+        Appends = [Acked(11, 1, 0, 10, First), Acked(12, 1, 20, 30, Second)],
+        Final = new Dictionary<int, long[]> { [1] = [12] },
+        // The later failover cannot have lost the append, so its admission does not count.
+        LossClaims = [new(2, claimed), new(3, LossKind.Known)],
+    }, isDenied ? [AnomalyKind.Lost, AnomalyKind.DeniedLoss] : [AnomalyKind.Lost]);
+
+    [Fact]
+    public void A_lost_pulse_contradicts_only_the_claim_that_nothing_was_lost()
+    {
+        History history = Sound() with { FinalPulses = new HashSet<long> { 1, 40, 70 } };
+        MustFind(history with { LossClaims = [new(2, LossKind.Nothing)] }, AnomalyKind.DeniedLoss);
+        MustFind(history with { LossClaims = [new(2, LossKind.NothingAcknowledged)] });
+        MustFind(history with { LossClaims = [new(2, LossKind.Nothing)], FinalPulses = new HashSet<long> { 1, 33, 40, 70 } });
+    }
+
+    [Fact]
+    public void Pulses_of_a_standby_that_was_promoted_by_hand_are_counted_apart()
+    {
+        History history = Sound() with { Pulses = [.. Sound().Pulses, new(new(21, 22), new("node3", 300, 2))] };
+        MustFind(history with { HandPromotions = [new("node3", 299)] }, AnomalyKind.DoublePrimary);
+        Verdict verdict = Checker.Judge(history with { HandPromotions = [new("node3", 300)] });
+        Assert.Equal((0, 1, 0), (verdict.Anomalies.Count, verdict.PromotedByHand, verdict.Unwatched));
     }
 }

@@ -17,6 +17,8 @@ internal static class Results
         Write(directory, "pulses", history.Pulses);
         Write(directory, "thaws", history.Thaws);
         Write(directory, "unwatched", history.Unwatched);
+        Write(directory, "hand-promotions", history.HandPromotions);
+        Write(directory, "loss-claims", history.LossClaims);
         Write(directory, "final", history.Final);
         foreach (ChaosNode node in cluster.Nodes)
         {

@@ -17,6 +17,8 @@ internal enum AnomalyKind
     DoublePrimary,
     /// <summary>A node of a site that followed another accepted a write.</summary>
     WritableStandby,
+    /// <summary><c>explain</c> denies the loss of a row that a failover lost.</summary>
+    DeniedLoss,
 }
 
 /// <summary>A proven fault.</summary>
@@ -40,6 +42,9 @@ internal sealed record Anomaly(AnomalyKind Kind, string Detail)
 internal sealed record Verdict(
     IReadOnlyList<Anomaly> Anomalies, int Acknowledged, int Unknown, int UnknownKept, int Vanished, int Excused, int Unwatched, IReadOnlyList<ReignSpan> Reigns)
 {
+    /// <summary>Pulses that a standby accepted after it was promoted by hand. They are not judged.</summary>
+    public int PromotedByHand { get; init; }
+
     public int Count(AnomalyKind kind) => Anomalies.Count(anomaly => anomaly.Kind == kind);
 }
 

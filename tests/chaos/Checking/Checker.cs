@@ -17,10 +17,12 @@ internal static class Checker
 
         List<(Span, Reign)> accepted = [.. history.Appends.Where(append => append.Accepted is not null)
             .Select(append => (append.Span, append.Accepted!.Reign))];
-        List<Pulse> watched = [.. history.Pulses.Where(pulse => !IsUnwatched(history, pulse))];
+        List<Pulse> managed = [.. history.Pulses.Where(pulse => !history.HandPromotions.Contains(new(pulse.Reign.Node, pulse.Reign.Postmaster)))];
+        List<Pulse> watched = [.. managed.Where(pulse => !IsUnwatched(history, pulse))];
         List<Pulse> counted = [.. watched.Where(pulse => !IsThaw(history, pulse.Reign.Node, pulse.Span))];
         if (history.LeaseNotAwaited > TimeSpan.Zero) anomalies.AddRange(Reigns.Doubles(Reigns.Of(accepted), TimeSpan.Zero));
         CheckFollowings(history, counted, anomalies);
+        anomalies.AddRange(DeniedLosses.Find(history, counted));
         accepted.AddRange(counted.Select(pulse => (pulse.Span, pulse.Reign)));
         IReadOnlyList<ReignSpan> reigns = Reigns.Of(accepted);
         anomalies.AddRange(Reigns.Doubles(reigns, history.LeaseNotAwaited));
@@ -29,7 +31,8 @@ internal static class Checker
         HashSet<long> kept = [.. history.Final.Values.SelectMany(ids => ids)];
         return new(anomalies, acknowledged, history.Appends.Count - acknowledged,
             history.Appends.Count(append => append.Accepted is null && kept.Contains(append.Id)), vanished,
-            watched.Count - counted.Count + excusedReads, history.Pulses.Count - watched.Count, reigns);
+            watched.Count - counted.Count + excusedReads, managed.Count - watched.Count, reigns)
+        { PromotedByHand = history.Pulses.Count - managed.Count };
     }
 
     /// <summary>Who follows another site writes nothing, however many primaries there are.</summary>

@@ -1,3 +1,5 @@
+using Patroni.Raft.StateMachine.Narrative;
+
 namespace Patroni.Raft.ChaosTests.Checking;
 
 /// <summary>When something began and ended, CLOCK_MONOTONIC nanoseconds: all nodes and clients share one host and hence one clock.</summary>
@@ -45,6 +47,16 @@ internal sealed record Unwatched(string Node, Span Span);
 /// </summary>
 internal sealed record Following(IReadOnlyList<string> Nodes, Span Span);
 
+/// <summary>A standby that was promoted by hand. It is writable until its agent fences it, which is outside of the one-primary guarantee.</summary>
+/// <param name="Node">The standby.</param>
+/// <param name="Postmaster">See <see cref="Reign"/>. A later start of the same data as a primary is not excused.</param>
+internal sealed record HandPromotion(string Node, long Postmaster);
+
+/// <summary>What <c>explain</c> says about one change of leadership.</summary>
+/// <param name="Timeline">The timeline of the new primary.</param>
+/// <param name="Loss">The kind of loss.</param>
+internal sealed record LossClaim(int Timeline, LossKind Loss);
+
 /// <summary>Everything that clients saw.</summary>
 internal sealed record History
 {
@@ -54,6 +66,10 @@ internal sealed record History
     public IReadOnlyList<Thaw> Thaws { get; init; } = [];
     public IReadOnlyList<Unwatched> Unwatched { get; init; } = [];
     public IReadOnlyList<Following> Followings { get; init; } = [];
+    public IReadOnlyList<HandPromotion> HandPromotions { get; init; } = [];
+    public IReadOnlyList<LossClaim> LossClaims { get; init; } = [];
+    /// <summary>The pulses that the last primary has, each identified by the begin of its span.</summary>
+    public IReadOnlySet<long> FinalPulses { get; init; } = new HashSet<long>();
     /// <summary>
     /// How long a former primary may go on taking writes that wait for no standby when a failover does not wait for its lease (synchronous_fast_failover): as
     /// long as that lasts. Nothing that waits for standbys is acknowledged there meanwhile.

@@ -12,6 +12,7 @@ internal sealed partial class Ledger
     private readonly ConcurrentQueue<Pulse> pulses = new();
     private readonly ConcurrentQueue<Thaw> thaws = new();
     private readonly ConcurrentQueue<Unwatched> unwatched = new();
+    private readonly ConcurrentQueue<HandPromotion> handPromotions = new();
     private readonly ConcurrentDictionary<string, long> failures = new();
     private readonly ConcurrentQueue<long> failedAt = new();
     private long acknowledged;
@@ -38,6 +39,8 @@ internal sealed partial class Ledger
 
     public void Add(Unwatched time) => unwatched.Enqueue(time);
 
+    public void Add(HandPromotion promotion) => handPromotions.Enqueue(promotion);
+
     /// <summary>Notes a failed write.</summary>
     /// <param name="what">What the client was told.</param>
     /// <param name="byStandby">Whether a standby refused it, which is no failure of the service.</param>
@@ -47,6 +50,9 @@ internal sealed partial class Ledger
         if (!byStandby) failedAt.Enqueue(Now);
     }
 
-    public History ToHistory(IReadOnlyDictionary<int, long[]> final) =>
-        new() { Appends = [.. appends], Reads = [.. reads], Pulses = [.. pulses], Thaws = [.. thaws], Unwatched = [.. unwatched], Final = final };
+    public History ToHistory(IReadOnlyDictionary<int, long[]> final) => new()
+    {
+        Appends = [.. appends], Reads = [.. reads], Pulses = [.. pulses], Thaws = [.. thaws], Unwatched = [.. unwatched],
+        HandPromotions = [.. handPromotions], Final = final,
+    };
 }

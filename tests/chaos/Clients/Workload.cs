@@ -21,6 +21,10 @@ internal sealed class Workload : IAsyncDisposable
     private readonly CancellationTokenSource ending = new();
     private readonly Stopwatch watch = Stopwatch.StartNew();
     private readonly int seed;
+    private readonly Lock gate = new();
+    // The node to which each appender is sending now.
+    private readonly ChaosNode?[] sending = new ChaosNode?[Appenders + 1];
+    private ChaosNode? avoided;
     private volatile ChaosNode[] primaries = [];
     private Task[] loops = [];
 
@@ -62,7 +66,7 @@ internal sealed class Workload : IAsyncDisposable
                 DROP TABLE IF EXISTS heads, appends, pulses;
                 CREATE TABLE heads (key int PRIMARY KEY, length int NOT NULL);
                 CREATE TABLE appends (key int, position int, id bigint NOT NULL, client int, node text, counter bigint, timeline int, postmaster bigint, PRIMARY KEY (key, position));
-                CREATE TABLE pulses (at timestamptz DEFAULT clock_timestamp(), node text);
+                CREATE TABLE pulses (at timestamptz DEFAULT clock_timestamp(), node text, began bigint);
                 SELECT 1
                 """);
             return true;
@@ -81,16 +85,26 @@ internal sealed class Workload : IAsyncDisposable
         foreach (Task loop in loops.Where(loop => loop.IsFaulted)) await loop;
     }
 
+    /// <summary>Keeps appends away from a node, and waits for those that are on their way there. Null ends that.</summary>
+    public Task AvoidAsync(ChaosNode? node)
+    {
+        lock (gate) avoided = node;
+        return Wait.UntilAsync($"appends at {node?.Name} to end", () =>
+        {
+            lock (gate) return node is null || !sending.Contains(node);
+        });
+    }
+
     /// <summary>Ends all clients; reads all lists at the primary.</summary>
     public async Task<History> EndAsync()
     {
         await ending.CancelAsync();
         await Task.WhenAll(loops);
-        return Ledger.ToHistory(await Wait.ForAsync("a primary that shows all lists", FinalAsync));
+        return await Wait.ForAsync("a primary that shows all lists", FinalAsync);
     }
 
-    /// <summary>All lists as the primary shows them; null when it ended meanwhile, or is none any more.</summary>
-    private async Task<Dictionary<int, long[]>?> FinalAsync()
+    /// <summary>The history with all lists and pulses as the primary shows them; null when it ended meanwhile, or is none any more.</summary>
+    private async Task<History?> FinalAsync()
     {
         await using var client = new Client(await PrimaryAsync());
         var final = new Dictionary<int, long[]>();
@@ -101,7 +115,8 @@ internal sealed class Workload : IAsyncDisposable
                 if (await ListAsync(client, key) is not { } ids) return null;
                 final[key] = ids;
             }
-            return final;
+            var pulses = (long[])(await client.QueryAsync("SELECT coalesce(array_agg(began), '{}') FROM pulses"))![0];
+            return Ledger.ToHistory(final) with { FinalPulses = pulses.ToHashSet() };
         }
         catch (Exception e) when (Client.IsExpected(e))
         {
@@ -147,6 +162,11 @@ internal sealed class Workload : IAsyncDisposable
             ChaosNode[] known = primaries;
             // Now and then any node: one that is wrong about itself must be found out too.
             ChaosNode node = known.Length > 0 && random.Next(10) > 0 ? known[random.Next(known.Length)] : nodes[random.Next(nodes.Length)];
+            if (!MaySend(number, node))
+            {
+                await PauseAsync(25);
+                continue;
+            }
             (Client client, long count) = clients[node];
             clients[node] = (client, ++count);
             int key = Key(random);
@@ -167,11 +187,17 @@ internal sealed class Workload : IAsyncDisposable
                 refused = !client.Sent || isStandby;
                 Ledger.Failed(Client.Brief(e), isStandby);
             }
+            lock (gate) sending[number] = null;
             // What was not sent, or refused by a standby, did not happen.
             if (!refused) Ledger.Add(new Append(new(begin, Ledger.Now), key, id, number, count, node.Name, accepted));
             await PauseAsync(accepted is not null ? 25 : 100);
         }
         foreach ((Client client, _) in clients.Values) await client.DisposeAsync();
+    }
+
+    private bool MaySend(int appender, ChaosNode node)
+    {
+        lock (gate) return (sending[appender] = node == avoided ? null : node) is not null;
     }
 
     private async Task PulseAsync(ChaosNode node)
@@ -184,8 +210,8 @@ internal sealed class Workload : IAsyncDisposable
             {
                 object[] row = (await client.QueryAsync($"""
                     WITH local AS MATERIALIZED (SELECT set_config('synchronous_commit', 'local', false))
-                    INSERT INTO pulses (node) SELECT $1 FROM local RETURNING {Where}
-                    """, node.Name))!;
+                    INSERT INTO pulses (node, began) SELECT $1, $2 FROM local RETURNING {Where}
+                    """, node.Name, begin))!;
                 Ledger.Add(new Pulse(new(begin, Ledger.Now), new(node.Name, (long)row[1], (int)row[0])));
             }
             catch (Exception e) when (Client.IsExpected(e))
