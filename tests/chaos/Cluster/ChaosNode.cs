@@ -51,6 +51,7 @@ internal sealed partial class ChaosNode : HarnessNode
         postgresql["listen"] = $"*:{PostgresPort}";
         postgresql["connect_address"] = $"{Address}:{PostgresPort}";
         postgresql["parameters"] = new JsonObject { ["unix_socket_directories"] = Directory };
+        cluster.Options.ConfigurePostgres?.Invoke(this, postgresql);
         return section;
     }
 

@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+
 namespace Patroni.Raft.ChaosTests.Cluster;
 
 /// <summary>What a run wants of its cluster.</summary>
@@ -26,6 +28,9 @@ internal sealed record ChaosOptions() : HarnessOptions("chaos", Ttl: 10, LoopWai
 
     /// <summary>What is merged into the dynamic configuration with which the group begins, as JSON.</summary>
     public string? Dynamic { get; init; }
+
+    /// <summary>Changes a data node's <c>postgresql</c> section.</summary>
+    public Action<ChaosNode, JsonNode>? ConfigurePostgres { get; init; }
 
     /// <summary>Whether the group begins in failsafe mode.</summary>
     public bool Failsafe { get; init; }

@@ -18,6 +18,7 @@ internal sealed class NodeNetwork : IDisposable
     private readonly HashSet<(int From, int To)> cut = [];
     private readonly HashSet<(int From, int To)> logCut = [];
     private readonly Dictionary<int, int> lossPercent = [];
+    private readonly List<(int Node, string Rule)> postgresRules = [];
     private NodeNetwork? ignored;
 
     public NodeNetwork(int nodes)
@@ -114,6 +115,17 @@ internal sealed class NodeNetwork : IDisposable
         }
     }
 
+    /// <summary>Lets each other node receive that many more bytes from a node's PostgreSQL, and drops the rest.</summary>
+    public void CutPostgresAfter(int node, long bytes)
+    {
+        foreach (int other in Enumerable.Range(1, nodes).Where(other => other != node))
+            AddPostgresRule(other, $"ip saddr {Address(node)} tcp sport 5432 quota over {bytes} bytes drop");
+    }
+
+    /// <summary>Resets the connections of the other nodes to a node's PostgreSQL, and refuses new ones.</summary>
+    public void RefusePostgres(int node) =>
+        AddPostgresRule(node, $"iifname eth0 ip saddr {Address(1)}-{Address(nodes)} tcp dport 5432 reject with tcp reset");
+
     /// <summary>Makes what a node sends slow: delayed where the kernel can, else through a narrow pipe.</summary>
     public void Slow(int node) => Shell.Run("nsenter", Inside(node, HasDelay
         ? ["/usr/sbin/tc", "qdisc", "replace", "dev", "eth0", "root", "netem", "delay", "150ms", "75ms"]
@@ -127,6 +139,7 @@ internal sealed class NodeNetwork : IDisposable
             cut.Clear();
             logCut.Clear();
             lossPercent.Clear();
+            postgresRules.Clear();
             for (int node = 1; node <= nodes; node++)
             {
                 Filter(node);
@@ -161,10 +174,19 @@ internal sealed class NodeNetwork : IDisposable
         Shell.Run("ip", "-n", name, "link", "set", "lo", "up");
     }
 
+    private void AddPostgresRule(int node, string rule)
+    {
+        lock (gate)
+        {
+            postgresRules.Add((node, rule));
+            Filter(node);
+        }
+    }
+
     /// <summary>Replaces a node's filter as a whole, in one transaction of the kernel.</summary>
     private void Filter(int node)
     {
-        var rules = new List<string>();
+        List<string> rules = [.. postgresRules.Where(entry => entry.Node == node).Select(static entry => entry.Rule)];
         foreach ((int from, int to) in cut.Order())
             if (to == node) rules.Add($"ip saddr {Address(from)} drop");
         if (ignored is { } site) rules.Add($"ip saddr {site.Address(0)}/24 drop");
