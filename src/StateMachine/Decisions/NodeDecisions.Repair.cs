@@ -28,7 +28,7 @@ public static partial class NodeDecisions
             return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
                 $"{reason}; PostgreSQL stops to be {(replaces ? "cloned anew" : "rewound")}", new RunAction(new StopAction(false)));
         }
-        if (replaces && canRewind && FailedHere(view, ActionKind.Rewind)) reason = $"pg_rewind failed: {view.LastAction!.Reason}";
+        if (replaces && canRewind && FailedHere(view, ActionKind.Rewind)) reason = RewindFailure(view.LastAction!.Reason);
         return verdict switch
         {
             DataVerdict.Granted { Permit: var permit } => rewinds ? Rewind(view, led, permit) : Replace(view, led.Lease.Holder, permit, reason),
@@ -41,7 +41,7 @@ public static partial class NodeDecisions
     {
         if (TooSoonHere(view, ActionKind.Rewind))
         {
-            return Decision.Wait(NodeRule.RejoinRewindFailed, $"pg_rewind failed: {WhyLater(view, ActionKind.Rewind)}. The data is kept, because "
+            return Decision.Wait(NodeRule.RejoinRewindFailed, $"{RewindFailure(WhyLater(view, ActionKind.Rewind))}. The data is kept, because "
                 + $"remove_data_directory_on_rewind_failure is off; {HowToReclone(view)}");
         }
         if (!led.Checkpointed)
@@ -76,6 +76,8 @@ public static partial class NodeDecisions
     /// <summary>The permit for a case in which <see cref="DataPermits.Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
     private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>
         ((DataVerdict.Granted)DataPermits.Judge(view, defect, reason)).Permit;
+
+    private static string RewindFailure(string why) => why.StartsWith("pg_rewind ", StringComparison.Ordinal) ? why : $"pg_rewind failed: {why}";
 
     private static string HowToReclone(NodeView view) => $"to discard the data and clone it now, run: patroni-raft reinit CLUSTER {view.Self}";
 

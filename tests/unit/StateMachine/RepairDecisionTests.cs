@@ -69,9 +69,11 @@ public sealed class RepairDecisionTests
     public void A_copy_that_was_never_started_is_cloned_anew_and_not_rewound()
     {
         TestCluster cluster = TestCluster.Led("a", "b");
-        NodeView view = View(cluster, Standby with { Timeline = new(2), NeverConsistent = true }, new ServerStopped());
+        FailOver(cluster, 900);
+        PresentData ahead = Standby with { Incarnation = TestCluster.Data("a"), IsStandby = false };
+        NodeView view = View(cluster, ahead with { NeverConsistent = true }, new ServerStopped()) with { Self = A };
         Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view), "rejoin.clone"));
-        Assert.NotEqual("rejoin.clone", NodeDecisions.Decide(view with { Data = Standby with { Timeline = new(2) } }).Rule);
+        Assert.NotEqual("rejoin.clone", NodeDecisions.Decide(view with { Data = ahead }).Rule);
     }
 
     /// <summary>People restore a large replica from their archive instead of copying the primary. Its control file says "in production".</summary>
