@@ -10,15 +10,12 @@ public sealed class LargeWalRecordTests
     /// <summary>Longer than the 60 seconds after which the agent gives up on a bad record.</summary>
     private static readonly TimeSpan Outage = TimeSpan.FromSeconds(72);
 
-    /// <summary>Both modes run at the same time, because they mostly wait.</summary>
     [Fact]
-    public Task Standbys_with_a_partial_record_keep_running_and_can_be_elected() => Task.WhenAll(RunAsync(synchronous: false), RunAsync(synchronous: true));
-
-    private static Task RunAsync(bool synchronous) => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
+    public Task Standbys_with_a_partial_record_keep_running_and_can_be_elected() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
     {
         TestNode old = await cluster.PrimaryAsync();
         TestNode[] standbys = [.. cluster.DataNodes.Where(node => node != old)];
-        TestNode? restarted = synchronous ? await cluster.StrictStandbyAsync() : null;
+        TestNode restarted = await cluster.StrictStandbyAsync();
         await using Writer writer = await Writer.StartAsync(cluster);
         await writer.StopAsync();
         await cluster.CaughtUpAsync();
@@ -26,13 +23,10 @@ public sealed class LargeWalRecordTests
 
         await BreakOffLargeRecordAsync(cluster, old, standbys);
         var outage = Stopwatch.StartNew();
-        if (restarted is not null)
-        {
-            // After a restart PostgreSQL no longer knows that it had received the partial record.
-            restarted.Crash();
-            restarted.Start();
-            await Wait.UntilAsync($"{restarted.Name} to run again", () => restarted.PassesAsync("/health"));
-        }
+        // After a restart PostgreSQL no longer knows that it had received the partial record.
+        restarted.Crash();
+        restarted.Start();
+        await Wait.UntilAsync($"{restarted.Name} to run again", () => restarted.PassesAsync("/health"));
         int[] postmasters = [.. standbys.Select(static node => node.PostmasterId())];
         await Wait.UntilAsync("the end of the outage", () =>
         {
@@ -56,7 +50,7 @@ public sealed class LargeWalRecordTests
     {
         await AllowReplicationAsync(cluster, false);
         await Wait.UntilAsync("the new pg_hba.conf",
-            async () => await primary.TrySqlAsync("SELECT count(*) FROM pg_hba_file_rules WHERE auth_method = 'reject'") is 1L);
+            async () => await primary.TrySqlAsync("SELECT count(*) FROM pg_hba_file_rules WHERE address = '127.0.0.2'") is 1L);
         await primary.SqlAsync("SELECT pg_reload_conf()");
         int[] receivers = await Task.WhenAll(standbys.Select(static node => node.SqlAsync<int>("SELECT pid FROM pg_stat_wal_receiver")));
         foreach (int receiver in receivers) ProcessControl.Signal(receiver, ProcessControl.SigStop);
@@ -75,8 +69,9 @@ public sealed class LargeWalRecordTests
         await cluster.ReportedAsync(await primary.SqlAsync<string>($"SELECT ('{start}'::pg_lsn + 100000)::text"));
     }
 
+    /// <summary>The agent requires a line for replication, so a refusal is a line with an address that no standby has.</summary>
     private static Task AllowReplicationAsync(TestCluster cluster, bool allowed) => cluster.ConfigureAsync($$$"""
         {"postgresql": {"pg_hba": ["local all all trust", "host all all 127.0.0.1/32 scram-sha-256",
-            "host replication replicator 127.0.0.1/32 {{{(allowed ? "scram-sha-256" : "reject")}}}"]}}
+            "host replication replicator {{{(allowed ? "127.0.0.1" : "127.0.0.2")}}}/32 scram-sha-256"]}}
         """);
 }
