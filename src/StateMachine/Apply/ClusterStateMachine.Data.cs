@@ -19,7 +19,9 @@ public static partial class ClusterStateMachine
         if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
         if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
         if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
-        if (report.Role == PostgresRole.Primary) return mark with { IsOverwritten = mark.IsOverwritten || flushed.Timeline == mark.Position.Timeline };
+        // A lower position alone proves nothing, because a delayed report can be applied after a newer one. The agent has to confirm the revert.
+        if (report.Role == PostgresRole.Primary)
+            return report.IsReverted && flushed.Timeline == mark.Position.Timeline ? mark with { IsOverwritten = true } : mark;
         // A new incarnation that has all of the leader's WAL is complete, even if the old mark lies beyond that WAL.
         bool hasCaughtUp = state.Leadership is Led led && report.Incarnation != mark.Incarnation && report.ReplicationState == "streaming"
             && flushed.Timeline == led.Promotion.Timeline && flushed.Lsn >= led.Lease.KnownLsn;
@@ -40,6 +42,19 @@ public static partial class ClusterStateMachine
         WalPosition end = new(winner.Timeline, winner.EndOfWal);
         ChangeMember(context, winner.Node, member => member with { HighWater = new(end, winner.Incarnation), PromotedByHand = null });
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(winner.Node, end));
+    }
+
+    /// <summary>
+    /// Starts the marks of a new timeline. Nobody follows a leader before its promotion is recorded, so another member's mark on that timeline or a later one
+    /// comes from a superseded promotion that used the same number.
+    /// </summary>
+    private static void NotePromotion(ApplyContext context, ReportPromoted c)
+    {
+        foreach ((NodeName name, Member member) in context.State.Members)
+        {
+            if (member.HighWater?.Position.Timeline >= c.Timeline) ChangeMember(context, name, static other => other with { HighWater = null });
+        }
+        ChangeMember(context, c.Node, holder => holder with { HighWater = new(new(c.Timeline, c.ForkLsn), holder.Report.Incarnation) });
     }
 
     private static void AddPendingPromotion(ApplyContext context, PendingPromotion pending)

@@ -97,7 +97,7 @@ public static partial class ClusterStateMachine
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
         context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
-        if (same is null) ChangeMember(context, c.Node, holder => holder with { HighWater = new(new(c.Timeline, c.ForkLsn), holder.Report.Incarnation) });
+        if (same is null) NotePromotion(context, c);
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);
         context.Record(rule, new LeaderPromoted(promotion));

@@ -57,8 +57,12 @@ public static class Lineages
             ? fork.As<ProvenEnd>()
             : stand.EndOfWal;
 
-    /// <summary>A winner explains a fork in its own history, and a fork in another member's history that has all of the winner's WAL.</summary>
+    /// <summary>
+    /// A winner explains the later forks in its own history: if PostgreSQL crashes before the promotion is recorded, it is promoted again under the same lease.
+    /// It also explains a fork in another member's history that has all of the winner's WAL.
+    /// </summary>
     private static bool IsExplained(ClusterState state, NodeName node, TimelineFork fork) =>
         (state.PendingPromotions ?? []).Any(pending =>
-            pending.From is not { } from || (from.Timeline == fork.Timeline && (pending.Node == node || fork.SwitchLsn >= from.Lsn)));
+            pending.From is not { } from
+            || (pending.Node == node ? fork.Timeline >= from.Timeline : fork.Timeline == from.Timeline && fork.SwitchLsn >= from.Lsn));
 }

@@ -60,6 +60,16 @@ public sealed class RevertTests
     private static void AcceptLoss(TestCluster cluster, NodeName candidate) =>
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, candidate, null, null) { AcceptsDataLoss = true });
 
+    [Fact]
+    public void A_delayed_report_of_the_primary_is_no_revert()
+    {
+        TestCluster cluster = Led();
+        Report(cluster, "a", 4000);
+        Assert.Null(RevertRules.Missing(View(cluster, A, 6000)));
+        Report(cluster, "a", 4000, static report => report with { IsReverted = true });
+        Assert.Equal(At(5000), RevertRules.Missing(View(cluster, A, 6000)));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
