@@ -121,6 +121,9 @@ public sealed class ScriptPlayer
 
     private NodeName AnyNode => new(Rarely ? "stranger" : Names[Pick((uint)Names.Length)]);
 
+    /// <summary>For commands that are too rare to meet an unknown node otherwise.</summary>
+    private NodeName OftenUnknown => Pick(4) == 0 ? new("stranger") : AnyNode;
+
     private Lsn AnyLsn => new(900 + (Pick(40) * 10));
 
     private Epoch AnyEpoch => Rarely ? new(1, Pick((uint)index + 2)) : State.Lease?.Epoch ?? new(1, 1);
@@ -200,9 +203,9 @@ public sealed class ScriptPlayer
         32 when Pick(12) == 0 => new NoteRequest(AnyNode, "POST /restart", 200),
         32 when State.FeatureLevel < ClusterStateMachine.SupportedFeatureLevel => new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel),
         32 when Pick(2) == 0 => Order(),
-        32 when Pick(6) == 0 => new ClaimReclone(AnyNode, new(5)),
-        32 when Pick(6) == 0 => new ReportDiscardedWal(AnyNode, new(Pick(3), new(1), AnyLsn, AnyLsn, Pick(3), 1, 2, "saved", "pg_waldump", "")),
-        32 when Pick(4) == 0 => new ReportSlot(AnyNode, Rarely ? "b" : "c", (SlotFate)Pick(3)),
+        32 when Pick(6) == 0 => new ClaimReclone(OftenUnknown, new(5)),
+        32 when Pick(6) == 0 => new ReportDiscardedWal(OftenUnknown, new(Pick(3), new(1), AnyLsn, AnyLsn, Pick(3), 1, 2, "saved", "pg_waldump", "")),
+        32 when Pick(4) == 0 => new ReportSlot(OftenUnknown, Rarely ? "b" : "c", (SlotFate)Pick(3)),
         32 when Pick(3) == 0 => new TellProxy(AnyNode, Rarely ? "" : "postgres://p"),
         32 => new ReportFenced(AnyNode, new(AnyEpoch, Pick(3), "vorbei", (int)Pick(3), Pick(9), Pick(9), (int)Pick(2))),
         31 when Pick(4) == 0 && State.Members.Values.Any(static member => member.ScheduledRestart is not null) => Unschedule(),
