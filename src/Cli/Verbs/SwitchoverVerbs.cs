@@ -43,7 +43,7 @@ internal static class SwitchoverVerbs
         var failoverForce = ClusterVerb.Force();
         var failoverSite = ClusterVerb.Site();
         var loss = new Option<bool>("--accept-data-loss")
-        { Description = "Failover to a node outside of the synchronous set, which may miss acknowledged commits" };
+        { Description = "Failover to a node that may miss acknowledged commits: one outside of the synchronous set, reverted, or promoted by hand" };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };
         failover.SetAction((parsed, stop) => RunAsync(client, parsed, terminal, new Wish("failover", parsed.GetValue(failoverName), null,

@@ -30,7 +30,8 @@ public static partial class NodeDecisions
         if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.ShutdownRequested || view.Request == NodeRequest.Reinitialize) return null;
         return TooSoon(view, ActionKind.RenewIncarnation)
             ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording that in the data directory failed: {WhyLater(view, ActionKind.RenewIncarnation)}")
-            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; it no longer counts as a synchronous standby", new RunAction(new RenewIncarnationAction()));
+            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; its earlier positions no longer count in elections",
+                new RunAction(new RenewIncarnationAction()));
     }
 
     /// <summary>
@@ -46,9 +47,9 @@ public static partial class NodeDecisions
     /// <summary>What the status says about a member that lacks WAL, whatever it is doing meanwhile.</summary>
     private static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
     {
-        { Leader: { } leader } when leader != view.Self => "; it cannot be elected until it has caught up",
-        { Leader: not null } => "; it gives up leadership as soon as the cluster is not paused",
-        _ when missing.Timeline > ((PresentData)view.Data).WalEnd!.Timeline => "; it lacks the last promotion and cannot be elected; see patroni-raft explain",
-        _ => $"; to promote it anyway, run: patroni-raft failover --candidate {view.Self} --accept-data-loss",
+        { Leader: { } leader } when leader != view.Self => "; it catches up by itself, and cannot be elected before that",
+        { Leader: not null, Settings.Pause: true } => "; it gives up leadership when the cluster is resumed",
+        { Leader: not null } => "; it gives up leadership",
+        _ => "; it is not elected automatically. If no other member is elected, patroni-raft explain shows the command that continues",
     };
 }

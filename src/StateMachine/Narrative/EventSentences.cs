@@ -101,7 +101,7 @@ public static class EventSentences
         };
         return $"{node} discarded its WAL{(wal.ForkLsn.IsValid ? $" after {wal.ForkLsn} on timeline {wal.Timeline}" : "")}, which held {commits}"
             + (wal.Problem.Length > 0 ? $"; {wal.Problem}" : "")
-            + (wal.Command.Length > 0 ? $"; to see the saved records, run on {node}: {wal.Command}" : "");
+            + (wal.Command.Length > 0 ? $"; on {node}, `{wal.Command}` shows the saved records" : "");
     }
 
     private static string SetChanged(SyncStateChanged e)

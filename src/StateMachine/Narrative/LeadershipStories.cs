@@ -29,7 +29,8 @@ public static class LeadershipStories
             // A member may come back several failovers later. Its WAL belongs to the promotion that left it behind.
             if (record.Event is WalDiscarded discarded)
             {
-                (chapters.Find(chapter => chapter.ForksAt(discarded.Wal)) ?? chapters.LastOrDefault())?.Add(discarded);
+                (chapters.Find(chapter => chapter.ForksAt(discarded.Wal))
+                    ?? chapters.TakeLast(1).FirstOrDefault(chapter => chapter.MayHaveLeft(discarded.Wal)))?.Add(discarded);
                 continue;
             }
             if (begins)

@@ -143,6 +143,9 @@ internal sealed class StoryBuilder
 
     public bool ForksAt(DiscardedWal wal) => promotion?.ParentTimeline == wal.Timeline && promotion.ForkLsn == wal.ForkLsn;
 
+    /// <summary>WAL that forks from this promotion's own timeline was written later, by a member that was promoted by hand.</summary>
+    public bool MayHaveLeft(DiscardedWal wal) => promotion is null || wal.Timeline != promotion.Timeline;
+
     /// <summary>A later attempt may complete a summary, which then replaces the earlier one.</summary>
     public void Add(WalDiscarded found)
     {
