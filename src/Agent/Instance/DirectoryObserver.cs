@@ -251,10 +251,12 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         Incarnation incarnation = DataIncarnation.ReadOrDraw(directory, self);
         TimelineId newest = DataDirectory.NewestWal(directory);
         Lsn position = Lsn.Max(control.CheckpointLocation, control.MinRecoveryEnd);
+        WalFiles wal = new(directory, control);
+        Lsn? walEnd = control.State == ClusterRunState.ShutDown ? wal.EndOfShutdownCheckpoint() : wal.EndAfter(position);
         return new(incarnation, control.SystemIdentifier, timeline,
             SignalFiles.HasStandby(directory) || control.WasInRecovery, control.IsCleanShutdown, position)
         {
-            WalEnd = new WalFiles(directory, control).EndAfter(position) is { } end ? new(newest > timeline ? newest : timeline, end) : null,
+            WalEnd = walEnd is { } end ? new(newest > timeline ? newest : timeline, end) : null,
             History = History(timeline),
             IsUnused = UnusedData.IsUnused(directory, control, self, incarnation),
             NewestWal = newest,

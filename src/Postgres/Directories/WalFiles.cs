@@ -28,10 +28,18 @@ public sealed class WalFiles(string dataDir, ControlData control)
             List<string> written = [.. files[number].Where(file => IsWritten(file, number * segmentSize))];
             if (written.Count == 0) break;
             (last, start) = (written, number * segmentSize);
-            if (written.TrueForAll(file => (ulong)new FileInfo(file).Length < segmentSize)) break;
+            // An older copy that was laid over the directory leaves newer segments behind a gap, and recovery never reaches them.
+            if (!written.Exists(file => IsFull(file, start))) break;
         }
         return new(last.Select(file => EndIn(file, start)).Append(from.Value).Max());
     });
+
+    /// <summary>The end of the shutdown checkpoint. A primary that was shut down cleanly continues there, whatever the files hold after it.</summary>
+    public Lsn? EndOfShutdownCheckpoint() =>
+        EndAfter(control.CheckpointLocation) is { } end && end > control.CheckpointLocation
+        && EndOfNextRecord(control.CheckpointLocation, end) is { } record && record > control.CheckpointLocation
+            ? new(Math.Min(Align(record.Value), end.Value))
+            : EndAfter(control.CheckpointLocation);
 
     /// <summary>
     /// Where the record after <paramref name="replayed"/> ends according to its header. If the WAL up to <paramref name="received"/> contradicts that header,
@@ -80,6 +88,14 @@ public sealed class WalFiles(string dataDir, ControlData control)
     {
         using SafeFileHandle file = Open(path);
         return Remaining(file, start) is not null;
+    }
+
+    /// <summary>Whether the WAL continues in the next segment: the last page is written, or a switch record ends the segment.</summary>
+    private bool IsFull(string path, ulong start)
+    {
+        using SafeFileHandle file = Open(path);
+        return PageSize(file) is { } pageSize
+            && (Remaining(file, start + segmentSize - pageSize) is not null || EndIn(path, start) == start + segmentSize);
     }
 
     private ulong EndIn(string path, ulong start)

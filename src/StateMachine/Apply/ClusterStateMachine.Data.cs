@@ -21,10 +21,15 @@ public static partial class ClusterStateMachine
         if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
         // A lower position alone proves nothing, because a delayed report can be applied after a newer one. The agent has to confirm the revert.
         if (report.Role == PostgresRole.Primary)
-            return report.IsReverted && flushed.Timeline == mark.Position.Timeline ? mark with { IsOverwritten = true } : mark;
-        // A new incarnation that has all of the leader's WAL is complete, even if the old mark lies beyond that WAL.
-        bool hasCaughtUp = state.Leadership is Led led && report.Incarnation != mark.Incarnation && report.ReplicationState == "streaming"
-            && flushed.Timeline == led.Promotion.Timeline && flushed.Lsn >= led.Lease.KnownLsn;
+        {
+            return report.IsReverted && flushed.Timeline == mark.Position.Timeline
+                ? mark with { IsOverwritten = true, Incarnation = report.Incarnation }
+                : mark;
+        }
+        // A new incarnation that has all of the leader's WAL is complete, even if the old mark lies beyond that WAL. In a standby cluster the
+        // leader's known position may itself be from a timeline that the cluster has given up, as after a drill.
+        bool hasCaughtUp = state.Leadership is Led led && report.Incarnation != mark.Incarnation && flushed.Timeline == led.Promotion.Timeline
+            && (state.IsStandbyCluster || (report.ReplicationState == "streaming" && flushed.Lsn >= led.Lease.KnownLsn));
         return hasCaughtUp ? new(flushed, report.Incarnation) : mark;
     }
 

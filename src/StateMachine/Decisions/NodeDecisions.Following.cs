@@ -22,6 +22,14 @@ public static partial class NodeDecisions
                 ? Detach(NodeRule.FollowDetach, $"{lease.Holder} is not promoted yet; nothing is streamed that the log does not know of")
                 : Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to be promoted");
         }
+        // In pause a reverted leader keeps its lease. Streaming restarts at the beginning of a segment, so its WAL would overwrite the complete copy here.
+        if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true })
+        {
+            string reason = $"the data of {lease.Holder} went back in time; nothing is streamed or copied from it";
+            return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)
+                ? Detach(NodeRule.FollowDetach, reason)
+                : Decision.Wait(NodeRule.FollowWait, reason);
+        }
         switch (view.Data)
         {
             case PresentData when IsOutsideLineage(view):

@@ -46,6 +46,35 @@ public sealed class WalFilesTests
     }
 
     [Fact]
+    public async Task Segments_behind_a_gap_do_not_count()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        ControlData control = await server.ControlAsync();
+        var wal = new WalFiles(server.Settings.DataDir, control);
+        Lsn earlier = await WriteAsync(server, 100);
+        await server.SqlAsync("SELECT pg_switch_wal()");
+        Lsn last = await WriteAsync(server, 20_000_000);
+        await server.StopAsync(StopMode.Immediate);
+        Assert.True(wal.EndAfter(control.CheckpointLocation) >= last);
+        Truncate(server, control, earlier);
+        Assert.Equal(earlier, wal.EndAfter(control.CheckpointLocation));
+    }
+
+    [Fact]
+    public async Task Newer_wal_beside_an_older_clean_shutdown_does_not_count()
+    {
+        await using TestInstance server = await TestInstance.PrimaryAsync("a");
+        await server.StopAsync(StopMode.Fast);
+        var wal = new WalFiles(server.Settings.DataDir, await server.ControlAsync());
+        Lsn? end = wal.EndOfShutdownCheckpoint();
+        Assert.Equal(wal.EndAfter((await server.ControlAsync()).CheckpointLocation), end);
+        await server.StartAsync(LaunchMode.Primary);
+        Lsn later = await WriteAsync(server, 100);
+        Assert.True(later > end);
+        Assert.Equal(end, wal.EndOfShutdownCheckpoint());
+    }
+
+    [Fact]
     public async Task Incomplete_large_record_ends_beyond_what_was_received()
     {
         await using TestInstance server = await TestInstance.PrimaryAsync("a");

@@ -61,6 +61,34 @@ public sealed class RevertTests
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, candidate, null, null) { AcceptsDataLoss = true });
 
     [Fact]
+    public void In_pause_a_standby_detaches_from_a_reverted_primary()
+    {
+        TestCluster cluster = Led("""{"pause":true}""");
+        Report(cluster, "a", 4000, static report => report with { IsReverted = true });
+        Decision decision = NodeDecisions.Decide(View(cluster, B, 5000, new StandbyServer(new(1), new(5000), new(5000), A, true, [])));
+        Assert.Null(Assert.IsType<FollowAction>(Assert.IsType<RunAction>(Assert.Single(decision.Effects)).Action).Upstream);
+    }
+
+    [Fact]
+    public void A_primary_that_ran_on_another_members_old_copy_is_overwritten()
+    {
+        TestCluster cluster = Led();
+        Report(cluster, "a", 4000, static report => report with { IsReverted = true, Incarnation = new(77) });
+        Assert.Equal(new HighWaterMark(At(5000), new(77)) { IsOverwritten = true }, cluster.State.Members[A].HighWater);
+    }
+
+    [Fact]
+    public void A_standby_cluster_forgets_the_mark_of_a_rewound_member()
+    {
+        TestCluster cluster = Led();
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"remote"}}""", 0));
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(5000)));
+        cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
+        Report(cluster, "b", 3000, static report => report with { Incarnation = new(77) });
+        Assert.Equal(At(3000), cluster.State.Members[B].HighWater!.Position);
+    }
+
+    [Fact]
     public void A_delayed_report_of_the_primary_is_no_revert()
     {
         TestCluster cluster = Led();
