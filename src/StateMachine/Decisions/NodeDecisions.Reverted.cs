@@ -47,6 +47,8 @@ public static partial class NodeDecisions
     /// <summary>What the status says about a member that lacks WAL, whatever it is doing meanwhile.</summary>
     private static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
     {
+        { Leader: { } leader } when leader != view.Self && view.Server is StandbyServer { IsStreaming: false } =>
+            $"; it is not streaming yet. If PostgreSQL's log shows that a WAL segment or history file is missing, the copy is too old: {HowToReclone(view)}",
         { Leader: { } leader } when leader != view.Self => "; it catches up by itself, and cannot be elected before that",
         { Leader: not null, Settings.Pause: true } => "; it gives up leadership when the cluster is resumed",
         { Leader: not null } => "; it gives up leadership",
