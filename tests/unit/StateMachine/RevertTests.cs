@@ -83,6 +83,7 @@ public sealed class RevertTests
         TestCluster cluster = Led();
         cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"remote"}}""", 0));
         cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(5000)));
+        cluster.Renew(5000);
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
         Report(cluster, "b", 3000, static report => report with { Incarnation = new(77) });
         Assert.Equal(At(3000), cluster.State.Members[B].HighWater!.Position);
@@ -132,7 +133,7 @@ public sealed class RevertTests
     public void Primary_started_by_hand_on_old_data_is_fenced_even_after_it_has_passed_its_mark()
     {
         TestCluster cluster = Led();
-        Report(cluster, "a", 3000);
+        Report(cluster, "a", 3000, static report => report with { IsReverted = true });
         Report(cluster, "a", 9000);
         Assert.IsType<Fence>(EffectOf(View(cluster, A, 9000, new PrimaryServer(new(1), new(9000), new(1), new(100), []))));
     }
