@@ -118,11 +118,15 @@ internal sealed class DataStriker(ChaosCluster cluster, Workload workload, Opera
     {
         await workload.AvoidAsync(node);
         if (fault.Dose >= 0.7) node.KillAgent();
-        const string Started = "SELECT (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint WHERE pg_is_in_recovery()";
+        const string AnyStart = "SELECT (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint", Started = AnyStart + " WHERE pg_is_in_recovery()";
         if (await node.TrySqlAsync(Started) is not long postmaster) return false;
         workload.Ledger.Add(new HandPromotion(node.Name, postmaster));
         // The agent may fence PostgreSQL before it answers.
-        await node.TrySqlAsync("SELECT pg_promote()");
+        await Wait.UntilAsync("the promotion by hand", async () =>
+        {
+            await node.TrySqlAsync("SELECT pg_promote()");
+            return await node.TrySqlAsync(Started) as long? != postmaster;
+        });
         if (fault.LosesPrimary && fault.Dose < 0.4)
         {
             primary.SignalAgent(ProcessControl.SigTerm);
@@ -130,6 +134,8 @@ internal sealed class DataStriker(ChaosCluster cluster, Workload workload, Opera
         }
         else if (fault.LosesPrimary) primary.KillAll();
         node.Start();
+        // Until its agent has noticed the promotion, the member's last report makes the cluster look whole.
+        await Wait.UntilAsync("the fence of the promoted standby", async () => await node.TrySqlAsync(AnyStart) as long? != postmaster);
         if (fault.LosesPrimary) await Task.Delay(fault.Length);
         return true;
     }
