@@ -17,9 +17,10 @@ internal sealed class NodeFile
         Traits = new()
         {
             FailoverPriority = world.Rng.Chance(0.1) ? world.Rng.Between(1, 3) : 1,
-            UsePgRewind = !world.Rng.Chance(0.15) | world.Options.Plot == Plot.SecondSite,
+            // Two members must want to remove their data at once before an ignored turn shows.
+            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot == Plot.SecondSite) && world.Options.Mutation != Mutation.RecloneTurnIgnored,
             RemoveDataOnRewindFailure = world.Rng.Chance(0.3),
-            RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6),
+            RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6) || world.Options.Mutation == Mutation.RecloneTurnIgnored,
         };
     }
 

@@ -172,7 +172,11 @@ public static class Situations
     /// <summary>The commands with which an operator continues from data that may not lead by itself.</summary>
     private static void AddWaysOut(ClusterState state, Vacancy vacancy, ImmutableArray<string>.Builder reasons)
     {
-        Stand[] current = [.. vacancy.Stands.Values.Where(stand => Fitness.OffLineage(state, stand.Timeline, stand.History) is null)];
+        // The state that the command line reads has no lineage. There, the member's mark shows which timeline it had reached.
+        bool HasLastPromotion(Stand stand) => state.LatestPromotion is null
+            ? !(state.Members.GetValueOrDefault(stand.Node)?.HighWater?.Position.Timeline > stand.Timeline)
+            : Fitness.OffLineage(state, stand.Timeline, stand.History) is null;
+        Stand[] current = [.. vacancy.Stands.Values.Where(HasLastPromotion)];
         foreach (Stand stand in current)
         {
             if ((Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null)

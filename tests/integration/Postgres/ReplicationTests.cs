@@ -221,7 +221,7 @@ public sealed class ReplicationTests(ITestOutputHelper output)
                 ],
             }, Microsoft.Extensions.Logging.Abstractions.NullLogger<Cloner>.Instance);
         ulong system = (await primary.StatusAsync()).SystemIdentifier;
-        CloneResult copied = await both.RunAsync(new(primary.AsSource(), proof, ExpectedSystemIdentifier: system));
+        CloneResult copied = await both.RunAsync(new(primary.AsSource(), proof, Permits.Remove, ExpectedSystemIdentifier: system));
         Assert.Equal("basebackup", Assert.IsType<CloneResult.Done>(copied).Method);
     }
 
