@@ -131,7 +131,8 @@ public sealed class FaultTests(FaultCluster shared)
     HarmlessAsync(FaultKind.IdleConnections, Ttl * 1.5, async (primary, striker) =>
     {
         Assert.True(striker.Idle >= 500, $"only {striker.Idle} connections");
-        await Wait.UntilAsync("an answer to a health check", primary.IsPrimaryAsync);
+        // 503 is an answer too. Whether the primary kept its lease is judged after the fault.
+        await Wait.UntilAsync("an answer to a health check", async () => (await primary.GetAsync("/primary")).Status is 200 or 503);
         // More than the agent may have descriptors.
     }, dose: 1);
 
