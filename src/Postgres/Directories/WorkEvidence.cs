@@ -39,11 +39,22 @@ internal static class WorkEvidence
         // The agent did not see the tool end, so the tool may have written the control file. The mark has its start time in whole seconds.
         long started = work.StartedAt.ToUnixTimeSeconds() * Second;
         if (!isRewind)
-            return Directory.EnumerateFileSystemEntries(dataDir).Append(ControlFile(dataDir))
+            return !HasForeignFiles(work) && Directory.EnumerateFileSystemEntries(dataDir).Append(ControlFile(dataDir))
                 .Any(path => Libc.TimesOf(path)?.Created - started is >= -Second and <= FirstFileLimit);
         if (work.Control is not null) return HasSameControlFile(work) && HasRewindLabel(dataDir);
         // Earlier versions recorded nothing about the control file.
         return control.Changed <= started + Second || control.Born <= started + Second && HasRewindLabel(dataDir);
+    }
+
+    /// <summary>
+    /// Whether the directory holds something that the marked tool cannot have written, because an operator copied data over its leftovers. pg_basebackup never
+    /// copies postmaster.opts. initdb puts the time in the upper half of the system identifier, which is the first field of the control file.
+    /// </summary>
+    private static bool HasForeignFiles(DirectoryWork work)
+    {
+        if (work.Source.StartsWith("basebackup ", StringComparison.Ordinal)) return File.Exists(Path.Combine(work.DataDir, "postmaster.opts"));
+        return work.Source == "initdb" && File.ReadAllBytes(ControlFile(work.DataDir)) is { Length: >= sizeof(ulong) } control
+            && (long)(BitConverter.ToUInt64(control) >> 32) < work.StartedAt.ToUnixTimeSeconds();
     }
 
     private static bool HasRewindLabel(string dataDir) =>

@@ -199,6 +199,21 @@ public sealed class ProvisioningTests
         Assert.Equal(DirectoryWorkKind.Initialize, Assert.IsType<DirectoryState.HalfDone>(await DataDirectory.InspectAsync(a.Settings)).Work.Kind);
     }
 
+    [Theory]
+    [InlineData("Initialize", "initdb")]
+    [InlineData("Clone", "basebackup from b")]
+    public async Task Data_that_was_copied_over_the_leftovers_of_a_killed_tool_is_kept(string kind, string source)
+    {
+        await using TestInstance a = await TestInstance.PrimaryAsync("a");
+        await a.StopAsync();
+        // The mark of a tool that began after this cluster was created, and that wrote its first file at once.
+        DateTimeOffset started = DateTimeOffset.UtcNow.AddSeconds(1);
+        await File.WriteAllTextAsync(Path.Combine(a.Settings.DataDir, "leftover"), "");
+        await File.WriteAllTextAsync(DirectoryWork.PathIn(a.Settings.StateDirectory),
+            $"{kind}\n{started.ToUnixTimeSeconds()}\n{source}\n{a.Settings.DataDir}\ncontrol none\n");
+        Assert.IsType<DirectoryState.Unreadable>(await DataDirectory.InspectAsync(a.Settings));
+    }
+
     [Fact]
     public async Task Directories_that_cannot_be_used_are_named_with_the_reason()
     {
