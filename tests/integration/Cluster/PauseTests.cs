@@ -9,16 +9,6 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 [Collection(SharedClusterCollection.Name)]
 public sealed class PauseTests(SharedCluster shared)
 {
-    /// <summary>Pauses or resumes, and waits until the lease says so and every node knows: an agent that ends without knowing stops its PostgreSQL.</summary>
-    private static async Task PauseAsync(TestCluster cluster, bool value)
-    {
-        await Wait.UntilAsync("the patch of pause", async () =>
-            (await cluster.PatchConfigAsync(new JsonObject { ["pause"] = value ? true : null })).Status == 200);
-        await Wait.UntilAsync("the lease that fits", async () => (bool?)(await LeaseAsync(cluster))?["unbounded"] == value);
-        await Wait.UntilAsync("every node to know", async () => (await cluster.WhereAsync(async node =>
-            (await node.GetAsync("/patroni")).Json is { } status && (status["pause"] is not null) == value)).Length == cluster.Nodes.Count);
-    }
-
     private static async Task<JsonNode?> LeaseAsync(TestCluster cluster) => (await cluster.StateAsync())["lifecycle"]?["lease"];
 
     [Fact]
@@ -27,7 +17,7 @@ public sealed class PauseTests(SharedCluster shared)
         TestNode primary = await cluster.PrimaryAsync();
         await using Writer writer = await Writer.StartAsync(cluster);
         string epoch = await cluster.EpochAsync();
-        await PauseAsync(cluster, true);
+        await cluster.PauseAsync(true);
         Dictionary<TestNode, int> postmasters = cluster.DataNodes.ToDictionary(static node => node, static node => node.PostmasterId());
 
         foreach (TestNode node in cluster.Nodes) node.SignalAgent(ProcessControl.SigTerm);
@@ -47,7 +37,7 @@ public sealed class PauseTests(SharedCluster shared)
         Assert.Equal(503, (await primary.GetAsync("/primary")).Status);
         await Wait.UntilAsync("what people stopped, with whatever signal, to be called stopped",
             async () => (string?)(await primary.GetAsync("/patroni")).Json?["state"] == "stopped");
-        await PauseAsync(cluster, false);
+        await cluster.PauseAsync(false);
         await cluster.WholeAsync();
         Assert.Equal(epoch, await cluster.EpochAsync());
     });
@@ -60,7 +50,7 @@ public sealed class PauseTests(SharedCluster shared)
     {
         TestNode node = await cluster.ReplicaAsync();
         string backup = Path.Combine(cluster.Root, $"backup-{startedBy}"), life = node.Life;
-        await PauseAsync(cluster, true);
+        await cluster.PauseAsync(true);
         ProcessControl.Signal(node.PostmasterId(), ProcessControl.SigInt);
         await Wait.UntilAsync("PostgreSQL to stop", () => node.PostgresProcesses.Count == 0);
         await Shell.MustAsync("mv", node.DataDirectory, backup);
@@ -86,7 +76,7 @@ public sealed class PauseTests(SharedCluster shared)
             Assert.True(answer.Status == 200, answer.ToString());
         }
         if (startedBy == "pg_ctl") await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", node.DataDirectory, "-w", "start");
-        await PauseAsync(cluster, false);
+        await cluster.PauseAsync(false);
         await cluster.WholeAsync();
         Assert.Equal(life, node.Life);
         Assert.False(copy.HasExited);
@@ -100,7 +90,7 @@ public sealed class PauseTests(SharedCluster shared)
     {
         TestNode first = await cluster.PrimaryAsync();
         TestNode second = await cluster.ReplicaAsync();
-        await PauseAsync(cluster, true);
+        await cluster.PauseAsync(true);
         ApiAnswer refused = await Rest.SendAsync(HttpMethod.Post, first.ApiUrl + "/switchover", new JsonObject { ["leader"] = first.Name });
         Assert.Equal(400, refused.Status);
         ApiAnswer moved = await Rest.SendAsync(HttpMethod.Post, first.ApiUrl + "/switchover",

@@ -43,6 +43,55 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
     });
 
     [Fact]
+    public Task Primary_with_an_old_cold_copy_of_its_data_and_its_current_wal_is_never_writable_and_rejoins() => RunAsync(async (cluster, writer) =>
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        await StopInPauseAsync(cluster, old);
+        NodeSnapshot snapshot = await NodeSnapshot.TakeAsync(old);
+        await cluster.PauseAsync(false);
+        await cluster.WholeAsync();
+        await WriteAndReportAsync(cluster, writer);
+
+        old.Crash();
+        await snapshot.RestoreDataWithoutWalAsync();
+        await RejoinsAsStandbyAsync(cluster, old, writer);
+    });
+
+    [Fact]
+    public Task Standbys_keep_their_wal_when_a_reverted_primary_is_started_by_hand_in_pause() => RunAsync(async (cluster, writer) =>
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        NodeSnapshot snapshot = await NodeSnapshot.TakeAsync(old);
+        await WriteAndReportAsync(cluster, writer);
+        await StopInPauseAsync(cluster, old);
+
+        await snapshot.OverlayDataAsync();
+        foreach (TestNode standby in cluster.DataNodes.Where(node => node != old))
+            await Wait.UntilAsync($"{standby.Name} to detach", async () => await standby.TrySqlAsync("SHOW primary_conninfo") is "");
+        await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", old.DataDirectory, "-w", "start");
+        // More WAL than the revert removed, so that the position alone no longer shows the revert.
+        await old.SqlAsync("SET synchronous_commit = local; CREATE TABLE overwritten AS SELECT generate_series(1, 100000)");
+        await cluster.PauseAsync(false);
+
+        await cluster.OtherPrimaryAsync(old);
+        writer.Resume();
+        await writer.MoreAsync(5);
+        await cluster.VerifyAsync(writer);
+    });
+
+    [Fact]
+    public Task Standby_with_an_old_copy_laid_over_newer_wal_files_is_not_elected() => RunAsync(async (cluster, writer) =>
+    {
+        (TestNode old, _, TestNode complete) = await LosePrimaryAndRevertStandbyAsync(cluster, writer, static snapshot => snapshot.OverlayDataAsync());
+
+        await AcceptDataLossAsync(cluster, complete);
+        writer.Resume();
+        await writer.MoreAsync(5);
+        old.Start();
+        await cluster.VerifyAsync(writer);
+    });
+
+    [Fact]
     public Task Reverted_synchronous_standby_is_not_elected_and_the_complete_standby_can_be_promoted() => RunAsync(async (cluster, writer) =>
     {
         (TestNode old, _, TestNode complete) = await LosePrimaryAndRevertStandbyAsync(cluster, writer);
@@ -150,6 +199,13 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         await cluster.PositionsReportedAsync();
     }
 
+    private static async Task StopInPauseAsync(TestCluster cluster, TestNode node)
+    {
+        await cluster.PauseAsync(true);
+        ProcessControl.Signal(node.PostmasterId(), ProcessControl.SigInt);
+        await Wait.UntilAsync("PostgreSQL to stop", () => node.PostgresProcesses.Count == 0);
+    }
+
     private static async Task RejoinsAsStandbyAsync(TestCluster cluster, TestNode old, Writer writer)
     {
         await using var watch = new WritableWatch(old);
@@ -163,7 +219,8 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         Assert.Equal("DataReverted", (string?)(await cluster.LastChangeAsync(await cluster.PrimaryAsync()))["cause"]);
     }
 
-    private static async Task<(TestNode Old, TestNode Reverted, TestNode Complete)> LosePrimaryAndRevertStandbyAsync(TestCluster cluster, Writer writer)
+    private static async Task<(TestNode Old, TestNode Reverted, TestNode Complete)> LosePrimaryAndRevertStandbyAsync(
+        TestCluster cluster, Writer writer, Func<NodeSnapshot, Task>? restore = null)
     {
         TestNode old = await cluster.PrimaryAsync();
         // The synchronous role can move while a standby is suspended, so both are copied.
@@ -172,13 +229,16 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         await cluster.CaughtUpAsync();
         foreach (TestNode node in cluster.DataNodes.Where(node => node != old)) snapshots[node] = await NodeSnapshot.TakeAsync(node);
         writer.Resume();
+        await writer.MoreAsync(5);
+        // The later WAL goes to a file that the snapshots do not have.
+        await old.SqlAsync("SELECT pg_switch_wal()");
         await cluster.SetTtlAsync(ShortTtl);
         TestNode reverted = await cluster.StrictStandbyAsync();
         await WriteAndReportAsync(cluster, writer);
 
         old.Crash();
         reverted.Crash();
-        await snapshots[reverted].RestoreAsync();
+        await (restore?.Invoke(snapshots[reverted]) ?? snapshots[reverted].RestoreAsync());
         reverted.Start();
         await cluster.LeaderlessAsync("went back in time", $"failover --candidate {reverted.Name} --accept-data-loss");
         return (old, reverted, snapshots.Keys.Single(node => node != reverted));

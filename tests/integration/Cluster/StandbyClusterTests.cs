@@ -58,6 +58,16 @@ public sealed class StandbyClusterTests
         await promoted.SqlAsync("INSERT INTO told DEFAULT VALUES");
         await second.CaughtUpAsync();
         Assert.Equal(data, second.DataNodes.Select(static node => node.Life));
+
+        // The drill ends with a rewind to less WAL than the members had reported. The next promotion must not take that for a revert.
+        await promoted.SqlAsync("CREATE TABLE drill AS SELECT generate_series(1, 100000)");
+        await second.PositionsReportedAsync();
+        await second.ConfigureAsync(new JsonObject { ["standby_cluster"] = SecondSite.Behind(first) }.ToJsonString());
+        await second.ReceivesAsync(first);
+        await second.FollowsAsync();
+        await second.ConfigureAsync("""{"standby_cluster": null}""");
+        await second.WholeAsync();
+        Assert.DoesNotContain("went back in time", (await promoted.GetAsync("/events?limit=1000")).Body, StringComparison.Ordinal);
     });
 
     /// <summary>The first site fails over only when it is told to: else the second may have more than its next primary, and is rewound.</summary>

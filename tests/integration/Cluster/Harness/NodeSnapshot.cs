@@ -28,7 +28,20 @@ internal sealed class NodeSnapshot(TestNode node, string copy)
     public Task RestoreAsync() => ReplaceAsync(node.Directory, copy);
 
     /// <summary>Replaces only the data directory of the stopped node.</summary>
-    public Task RestoreDataAsync() => ReplaceAsync(node.DataDirectory, Path.Combine(copy, Path.GetRelativePath(node.Directory, node.DataDirectory)));
+    public Task RestoreDataAsync() => ReplaceAsync(node.DataDirectory, CopiedData);
+
+    /// <summary>Copies the data over the stopped node's directory, so that newer files stay.</summary>
+    public Task OverlayDataAsync() => Shell.MustAsync("cp", "-a", CopiedData + "/.", node.DataDirectory);
+
+    /// <summary>Replaces the data directory of the stopped node but keeps its WAL, as when pg_wal is on a volume of its own.</summary>
+    public async Task RestoreDataWithoutWalAsync()
+    {
+        await TestCluster.RemoveAsync(Path.Combine(CopiedData, "pg_wal"));
+        Directory.Move(Path.Combine(node.DataDirectory, "pg_wal"), Path.Combine(CopiedData, "pg_wal"));
+        await RestoreDataAsync();
+    }
+
+    private string CopiedData => Path.Combine(copy, Path.GetRelativePath(node.Directory, node.DataDirectory));
 
     private async Task ReplaceAsync(string directory, string with)
     {

@@ -19,6 +19,16 @@ internal static class RecoverySteps
         await Wait.UntilAsync($"a lease of {seconds} s", async () => (long?)(await cluster.StateAsync())["lifecycle"]!["lease"]?["ttl_ms"] == seconds * 1000);
     }
 
+    /// <summary>Pauses or resumes, and waits until the lease says so and every node knows: an agent that ends without knowing stops its PostgreSQL.</summary>
+    public static async Task PauseAsync(this TestCluster cluster, bool value)
+    {
+        await Wait.UntilAsync("the patch of pause", async () =>
+            (await cluster.PatchConfigAsync(new JsonObject { ["pause"] = value ? true : null })).Status == 200);
+        await Wait.UntilAsync("the lease that fits", async () => (bool?)(await cluster.StateAsync())["lifecycle"]?["lease"]?["unbounded"] == value);
+        await Wait.UntilAsync("every node to know", async () => (await cluster.WhereAsync(async node =>
+            (await node.GetAsync("/patroni")).Json is { } status && (status["pause"] is not null) == value)).Length == cluster.Nodes.Count);
+    }
+
     /// <summary>Turns strict synchronous mode on and returns the synchronous standby.</summary>
     public static async Task<TestNode> StrictStandbyAsync(this TestCluster cluster)
     {
