@@ -51,10 +51,12 @@ public sealed partial class RaftNode
         var removal = Task.CompletedTask;
         // Who still catches up with the log to be added is in nobody's configuration either.
         var hasBelonged = !options.Join;
+        var collector = new RequestCollector(SelfEndPoint, client, new Requests(this));
         while (!token.IsCancellationRequested && cluster is { } current)
         {
             var wasLed = leadership.Leader is not null;
             Look(current);
+            KeepConnections(current, collector);
             if (leadership.IsLeader && !meta.Identity.IsKnown)
             {
                 await ProposeIdentityAsync(current, token);
@@ -99,6 +101,21 @@ public sealed partial class RaftNode
         }
 
         await removal;
+    }
+
+    /// <summary>Prepares what is needed when the leader is lost or its port is blocked.</summary>
+    private void KeepConnections(ConsensusRun current, RequestCollector collector)
+    {
+        var members = Members;
+        foreach (var member in members)
+        {
+            dialer.Resolver.Prepare(member);
+        }
+
+        if (meta.Identity.IsKnown && current.LeadershipOrNull is { } leading)
+        {
+            collector.Keep(members, leading);
+        }
     }
 
     private void Look(ConsensusRun current)

@@ -261,6 +261,8 @@ public sealed partial class RaftNode
     {
         public NodeFacts Facts => node.Facts;
 
+        public RequestRelay Relay => node.client.Relay;
+
         // An empty node that waits to be added must not become a voter again by an old membership: see docs/raft-log.md, "Identity".
         public bool AcceptsConsensus =>
             node.invited || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);

@@ -47,17 +47,20 @@ internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log
     public CancellationToken Leadership => cluster.LeadershipToken;
 
     /// <summary>This node leads, and an entry of its own term is committed.</summary>
-    public bool IsLeading
+    public bool IsLeading => LeadershipOrNull is not null;
+
+    /// <summary><see cref="Leadership"/> while <see cref="IsLeading"/>, else null.</summary>
+    public CancellationToken? LeadershipOrNull
     {
         get
         {
             try
             {
-                return !Leadership.IsCancellationRequested;
+                return Leadership is { IsCancellationRequested: false } token ? token : null;
             }
             catch (Exception e) when (e is System.Diagnostics.UnreachableException or ObjectDisposedException)
             {
-                return false;
+                return null;
             }
         }
     }

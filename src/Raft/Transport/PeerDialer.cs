@@ -11,6 +11,8 @@ namespace Patroni.Raft.Raft.Transport;
 internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity> identity, PeerContacts contacts, bool beginsWithHttp = false)
     : IConnectionFactory
 {
+    public PeerResolver Resolver { get; } = new(Dns.GetHostAddressesAsync);
+
     public async ValueTask<ConnectionContext> ConnectAsync(EndPoint endpoint, CancellationToken cancellation = default)
     {
         var (stream, local) = await DialAsync(endpoint, ConnectionPurpose.Consensus, cancellation);
@@ -27,7 +29,9 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
         Stream? stream = null;
         try
         {
-            await socket.ConnectAsync(peer, cancellation);
+            await (peer is DnsEndPoint named
+                ? socket.ConnectAsync(await Resolver.ResolveAsync(named.Host, cancellation), named.Port, cancellation)
+                : socket.ConnectAsync(peer, cancellation));
             var local = socket.LocalEndPoint;
             stream = new NetworkStream(socket, ownsSocket: true);
             if (beginsWithHttp)

@@ -11,7 +11,33 @@ namespace Patroni.Raft.Raft.Transport;
 internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
 {
     private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RelayAfter = TimeSpan.FromMilliseconds(500);
     private readonly ConcurrentDictionary<EndPoint, Lazy<Task<Link>>> links = new();
+
+    /// <summary>The leader from which the last answer came by <see cref="Relay"/>.</summary>
+    private volatile EndPoint? relayed;
+
+    public RequestRelay Relay { get; } = new();
+
+    /// <summary>See <see cref="RequestRelay.CollectAsync"/>.</summary>
+    public async Task<(long Number, byte[] Request)?> CollectAsync(EndPoint follower, EndPoint self, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.Collect);
+        request.Text(RaftAddress.Format(self));
+        var answer = await AskAsync(follower, request.ToArray(), cancellation);
+        return answer.Length > 8 ? (BinaryPrimitives.ReadInt64LittleEndian(answer), answer[8..]) : null;
+    }
+
+    /// <summary>See <see cref="RequestRelay.Deliver"/>.</summary>
+    public async Task DeliverAsync(EndPoint follower, long number, byte[] answer, CancellationToken cancellation)
+    {
+        var request = new ByteWriter(answer.Length + 16);
+        request.Byte((byte)RequestKind.Deliver);
+        request.Int64(number);
+        request.Raw(answer);
+        await AskAsync(follower, request.ToArray(), cancellation);
+    }
 
     public async Task<NodeFacts> GetFactsAsync(EndPoint peer, CancellationToken cancellation)
     {
@@ -57,7 +83,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         request.Int64((long)id.Sequence);
         request.Int64((long)timeout.TotalMilliseconds);
         request.Raw(payload.Span);
-        var answer = await AskAsync(leader, request.ToArray(), cancellation);
+        var answer = await AskLeaderAsync(leader, request.ToArray(), cancellation);
         var reader = new ByteReader(answer);
         return ((ForwardStatus)reader.Byte(), reader.Block().ToArray());
     }
@@ -67,7 +93,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         var request = new byte[9];
         request[0] = (byte)RequestKind.ReadIndex;
         BinaryPrimitives.WriteInt64LittleEndian(request.AsSpan(1), (long)timeout.TotalMilliseconds);
-        var answer = await AskAsync(leader, request, cancellation);
+        var answer = await AskLeaderAsync(leader, request, cancellation);
         var index = BinaryPrimitives.ReadInt64LittleEndian(answer);
         return index < 0 ? null : index;
     }
@@ -85,6 +111,34 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
                 }
             }
         }
+    }
+
+    /// <summary>Asks directly, and also by the relay when that fails or takes long. Only for requests that may be carried out twice.</summary>
+    private async Task<byte[]> AskLeaderAsync(EndPoint leader, byte[] request, CancellationToken cancellation)
+    {
+        using var asking = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var direct = AskAsync(leader, request, asking.Token);
+        if (!leader.Equals(relayed))
+        {
+            await ((Task)direct.WaitAsync(RelayAfter, cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (direct.IsCompletedSuccessfully || cancellation.IsCancellationRequested || !Relay.IsOpen(leader))
+        {
+            return await direct;
+        }
+
+        var indirect = Relay.AskAsync(leader, request, asking.Token);
+        if (await Task.WhenAny(direct, indirect) == direct && !direct.IsCompletedSuccessfully)
+        {
+            await ((Task)indirect.WaitAsync(SilenceLimit, cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await asking.CancelAsync();
+        await Task.WhenAll((Task)direct, indirect).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var isRelayed = !direct.IsCompletedSuccessfully && indirect.IsCompletedSuccessfully;
+        relayed = isRelayed ? leader : null;
+        return await (isRelayed ? indirect : direct);
     }
 
     /// <exception cref="IOException">The peer is not reachable, refused, or the connection broke: the outcome is unknown.</exception>

@@ -62,7 +62,7 @@ internal static class PeerRequestServer
         }
     }
 
-    private static async Task ExecuteAsync(
+    public static async Task ExecuteAsync(
         ReadOnlyMemory<byte> request, IPeerRequests requests, bool sameGroup, ByteWriter answer, CancellationToken cancellation)
     {
         var kind = (RequestKind)request.Span[0];
@@ -96,6 +96,18 @@ internal static class PeerRequestServer
                 var wait = TimeSpan.FromMilliseconds(BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]));
                 var index = await requests.ReadIndexAsync(wait, cancellation);
                 answer.Int64(index ?? -1);
+                break;
+            case RequestKind.Collect when sameGroup:
+                var leader = RaftAddress.Parse(new ByteReader(request.Span[1..]).Text());
+                if (await requests.Relay.CollectAsync(leader, cancellation) is var (number, collected))
+                {
+                    answer.Int64(number);
+                    answer.Raw(collected);
+                }
+
+                break;
+            case RequestKind.Deliver when sameGroup:
+                requests.Relay.Deliver(BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]), request[9..].ToArray());
                 break;
             case RequestKind.Invite or RequestKind.StandAside or RequestKind.Move:
                 break;

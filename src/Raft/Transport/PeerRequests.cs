@@ -13,6 +13,8 @@ internal enum RequestKind : byte
     StandAside = 5,
     Snapshot = 6,
     Move = 7,
+    Collect = 8,
+    Deliver = 9,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -134,6 +136,9 @@ internal sealed record NodeFacts(
 internal interface IPeerRequests
 {
     NodeFacts Facts { get; }
+
+    /// <summary>This node's requests that the leader collects.</summary>
+    RequestRelay Relay { get; }
 
     Task<(ForwardStatus Status, ReadOnlyMemory<byte> Outcome)> ProposeForwardedAsync(
         ProposalId id, ReadOnlyMemory<byte> payload, TimeSpan timeout, CancellationToken cancellation);

@@ -220,6 +220,8 @@ public sealed class HandshakeGateTests
     /// <summary>A node that has nothing to say.</summary>
     internal sealed class Nobody : IPeerRequests
     {
+        public RequestRelay Relay { get; } = new();
+
         public NodeFacts Facts =>
             new(new IPEndPoint(IPAddress.Loopback, 1), Identity, Guid.Empty, false, [], [], [], null, ImmutableDictionary<string, string>.Empty, "tcp", "tcp");
 
