@@ -1,8 +1,10 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Decisions;
 
@@ -134,6 +136,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
             json.WriteString("api_url", node.RestApi.Url);
             json.WriteBoolean("witness", node.IsWitness);
             json.WriteBoolean("knows_group", raft.ClusterId != Guid.Empty);
+            if (node.Postgresql is { } postgres && DataDirectory.ReadSystemIdentifier(postgres.DataDirectory) is { } system)
+                json.WriteString("system_identifier", system.ToString(CultureInfo.InvariantCulture));
             json.WriteEndObject();
         }
         return buffer.ToArray();

@@ -104,7 +104,9 @@ internal static class RaftEndpoints
             return;
         }
         var peer = new Peer(new(name), address, apiUrl, IsTrue(json.Root, "witness") ? PeerKind.Witness : PeerKind.Data);
-        Admission? admission = await api.Node.AdmitAsync(new(scope, peer, IsTrue(json.Root, "knows_group")), context.RequestAborted);
+        ulong system = ReadText(json.Root, "system_identifier", out string text) is null && ulong.TryParse(text, out ulong given) ? given : 0;
+        var applicant = new Applicant(scope, peer, IsTrue(json.Root, "knows_group")) { SystemIdentifier = system };
+        Admission? admission = await api.Node.AdmitAsync(applicant, context.RequestAborted);
         if (admission is null) await Done(context, api, new(false, "This node does not lead the Raft group."));
         else if (admission.Verdict == AdmissionVerdict.Add) await Reply.Text(context, 200, $"{name} is a member of the Raft group now");
         else await Reply.Text(context, admission.Verdict == AdmissionVerdict.Wait ? 503 : 412, admission.Reason);

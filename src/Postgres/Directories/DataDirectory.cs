@@ -121,6 +121,19 @@ public static class DataDirectory
         DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "postmaster.opts")) is { } options && options.Contains("cluster_name=", StringComparison.Ordinal)
         && !options.Contains($"cluster_name={settings.Scope}\"", StringComparison.Ordinal);
 
+    /// <summary>The first field of the control file in every version; null when it cannot be read.</summary>
+    public static ulong? ReadSystemIdentifier(string dataDir)
+    {
+        try
+        {
+            return File.ReadAllBytes(Path.Combine(dataDir, "global", "pg_control")) is { Length: >= sizeof(ulong) } control ? BitConverter.ToUInt64(control) : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Runs pg_controldata; null with the reason when that fails.</summary>
     public static async Task<(ControlData? Control, string? Error)> ReadControlDataAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {

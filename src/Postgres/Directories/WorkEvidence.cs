@@ -48,13 +48,12 @@ internal static class WorkEvidence
 
     /// <summary>
     /// Whether the directory holds something that the marked tool cannot have written, because an operator copied data over its leftovers. pg_basebackup never
-    /// copies postmaster.opts. initdb puts the time in the upper half of the system identifier, which is the first field of the control file.
+    /// copies postmaster.opts. initdb puts the time in the upper half of the system identifier.
     /// </summary>
     private static bool HasForeignFiles(DirectoryWork work)
     {
         if (work.Source.StartsWith("basebackup ", StringComparison.Ordinal)) return File.Exists(Path.Combine(work.DataDir, "postmaster.opts"));
-        return work.Source == "initdb" && File.ReadAllBytes(ControlFile(work.DataDir)) is { Length: >= sizeof(ulong) } control
-            && (long)(BitConverter.ToUInt64(control) >> 32) < work.StartedAt.ToUnixTimeSeconds();
+        return work.Source == "initdb" && (long?)(DataDirectory.ReadSystemIdentifier(work.DataDir) >> 32) < work.StartedAt.ToUnixTimeSeconds();
     }
 
     private static bool HasRewindLabel(string dataDir) =>

@@ -25,7 +25,11 @@ public sealed record Admission(AdmissionVerdict Verdict, string Rule, string Rea
 /// <param name="Scope">Name of the cluster that it wants to belong to.</param>
 /// <param name="Peer">The node as it would register.</param>
 /// <param name="KnowsGroup">Whether its Raft directory holds something of this group already.</param>
-public sealed record Applicant(string Scope, Peer Peer, bool KnowsGroup);
+public sealed record Applicant(string Scope, Peer Peer, bool KnowsGroup)
+{
+    /// <summary>The system identifier of its data directory; 0 when it has no data, or runs a version that does not send it.</summary>
+    public ulong SystemIdentifier { get; init; }
+}
 
 /// <summary>A voter as the Raft leader sees it.</summary>
 /// <param name="Address">host:port of its Raft endpoint.</param>
@@ -62,6 +66,10 @@ public static class AdmissionRules
                 : Refuse("join.directory-lost", $"{own.Name} at {own.RaftAddress} is a voter already, and its Raft directory is empty: it was lost. "
                     + $"Run `patroni-raft raft remove {own.Name}` on another node; then this node joins by itself");
         }
+        // Its agent would end as soon as it was a voter, and the next failure would cost the quorum.
+        if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier)
+            return Refuse("join.other-data", $"system ID mismatch: the data directory of {own.Name} belongs to system {applicant.SystemIdentifier}, and the "
+                + $"cluster is {state.SystemIdentifier}; point data_dir elsewhere, or move the directory away");
         foreach (VoterContact voter in voters)
         {
             Peer? known = state.Peers.Values.FirstOrDefault(peer => peer.RaftAddress == voter.Address);

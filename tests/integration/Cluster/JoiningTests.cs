@@ -60,6 +60,17 @@ public sealed class JoiningTests
         await VotersAsync(cluster, 1);
     }
 
+    [Fact]
+    public Task Node_with_the_data_of_another_cluster_does_not_become_a_voter() => TestCluster.RunAsync(ClusterOptions.Calm with { DataNodes = 1 }, async cluster =>
+    {
+        TestNode stranger = cluster.AddNode("stranger", [cluster.Nodes[0].ApiUrl], joinPolicy: null);
+        await PostgresByHand.ToolAsync(cluster, "initdb", "-D", stranger.DataDirectory, "-N");
+        stranger.Start();
+        Assert.NotEqual(0, await stranger.AgentExitAsync());
+        Assert.Contains("system ID mismatch", await File.ReadAllTextAsync(stranger.Log), StringComparison.Ordinal);
+        await VotersAsync(cluster, 1);
+    });
+
     private static TestNode Add(TestCluster cluster, string name) => cluster.AddNode(name, [cluster.Nodes[0].ApiUrl], witness: true, joinPolicy: null);
 
     private static async Task RemoveAsync(TestCluster cluster, TestNode node)

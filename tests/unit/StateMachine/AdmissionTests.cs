@@ -19,6 +19,13 @@ public sealed class AdmissionTests
     public void A_new_name_at_a_new_address_is_added() => Assert.Equal(AdmissionVerdict.Add, Decide(New("d")).Verdict);
 
     [Fact]
+    public void Node_with_the_data_of_another_cluster_is_refused()
+    {
+        Assert.Equal("join.other-data", Decide(New("d") with { SystemIdentifier = 1 }).Rule);
+        Assert.Equal(AdmissionVerdict.Add, Decide(New("d") with { SystemIdentifier = TestCluster.SystemIdentifier }).Verdict);
+    }
+
+    [Fact]
     public void One_voter_at_a_time_is_unready()
     {
         Admission unregistered = Decide(New("e"), new("c:7008", 200), new("d:7008", 10));
