@@ -23,7 +23,19 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
 {
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan ReconnectPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan ObstacleLook = TimeSpan.FromMilliseconds(500);
     private readonly LocalServer server = LocalServer.Of(settings, null);
+
+    /// <summary>
+    /// A promotion first replays all WAL, and with <c>max_standby_streaming_delay = -1</c> replay waits for conflicting queries without a limit. PostgreSQL
+    /// does not say which queries those are, so every open transaction is ended while replay waits for one.
+    /// </summary>
+    private const string EndConflictingSessions = """
+        SELECT pg_catalog.pg_terminate_backend(a.pid) FROM pg_catalog.pg_stat_activity a
+        WHERE a.backend_type = 'client backend' AND a.application_name <> 'Patroni.Raft' AND (a.xact_start IS NOT NULL OR a.backend_xmin IS NOT NULL)
+          AND EXISTS (SELECT FROM pg_catalog.pg_stat_activity s WHERE s.backend_type = 'startup'
+            AND (s.wait_event_type IN ('Lock', 'BufferPin') OR s.wait_event LIKE 'RecoveryConflict%'))
+        """;
 
     /// <summary>
     /// CHECKPOINT: before a planned stop, so that the shutdown checkpoint is short; after a promotion, so that others can rewind.
@@ -149,6 +161,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
     public async Task<PromotionOutcome?> WaitPromotedAsync(TimeSpan limit, CancellationToken cancellation)
     {
         long begin = Stopwatch.GetTimestamp();
+        TimeSpan due = ObstacleLook;
         while (Stopwatch.GetElapsedTime(begin) < limit && !cancellation.IsCancellationRequested)
         {
             try
@@ -159,6 +172,11 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
             {
                 if (Processes.PostmasterPidFile.Read(settings.DataDir) is not { } file || Processes.ProcFs.ReadStat(file.Pid) is null or { State: 'Z' })
                     return null;
+                if (Stopwatch.GetElapsedTime(begin) >= due)
+                {
+                    due = Stopwatch.GetElapsedTime(begin) + ObstacleLook;
+                    if (await ReadPromotionAsync(begin) is { } recorded) return recorded;
+                }
             }
             await Task.Delay(ReconnectPause, CancellationToken.None);
         }
@@ -170,14 +188,32 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
         await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
         await using NpgsqlCommand command = new("SELECT pg_catalog.pg_is_in_recovery()", connection);
         await command.PrepareAsync(cancellation);
+        await using NpgsqlCommand unblock = new(EndConflictingSessions, connection);
+        TimeSpan due = ObstacleLook;
         while ((bool)(await command.ExecuteScalarAsync(cancellation))!)
         {
             if (Stopwatch.GetElapsedTime(begin) >= limit) return null;
+            if (Stopwatch.GetElapsedTime(begin) >= due)
+            {
+                due = Stopwatch.GetElapsedTime(begin) + ObstacleLook;
+                await unblock.ExecuteNonQueryAsync(cancellation);
+            }
             await Task.Delay(PollPause, cancellation);
         }
         await using NpgsqlCommand current = new("SELECT pg_catalog.substr(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 1, 8)", connection);
         TimelineId timeline = new(
             uint.Parse((string)(await current.ExecuteScalarAsync(cancellation))!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
+        return OutcomeOf(timeline, begin);
+    }
+
+    /// <summary>The end of a promotion according to the control file, for a server that has no connection left for its agent.</summary>
+    private async Task<PromotionOutcome?> ReadPromotionAsync(long begin) =>
+        (await Directories.DataDirectory.ReadControlDataAsync(settings)).Control is { State: Directories.ClusterRunState.InProduction } control
+            ? OutcomeOf(control.MinRecoveryEndTimeline > control.CheckpointTimeline ? control.MinRecoveryEndTimeline : control.CheckpointTimeline, begin)
+            : null;
+
+    private PromotionOutcome? OutcomeOf(TimelineId timeline, long begin)
+    {
         // The file is written before recovery ends (StartupXLOG, writeTimeLineHistory).
         string path = Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(timeline));
         TimelineHistory? history = Directories.DurableFile.ReadOrNull(path) is { } text ? TimelineHistory.Parse(timeline, text) : null;

@@ -19,6 +19,8 @@ internal static class SessionOptions
         // synchronous_commit: what we write must never wait for a standby.
         "-c synchronous_commit=local -c lock_timeout=0 -c idle_in_transaction_session_timeout=0 -c statement_timeout="
             + ((long)(statementTimeout?.TotalMilliseconds ?? 0)).ToString(CultureInfo.InvariantCulture)
+            // A standby refuses serializable transactions, and a read-only default would stop the agent's own writes.
+            + @" -c default_transaction_isolation=read\ committed -c default_transaction_read_only=off -c standard_conforming_strings=on"
             + (majorVersion >= 14 ? " -c idle_session_timeout=0" : "") + (majorVersion >= 17 ? " -c transaction_timeout=0" : "");
 
     /// <summary>
@@ -27,7 +29,7 @@ internal static class SessionOptions
     /// look as if it hung. Where that is not loaded its parameter is nobody's, and taken.
     /// </summary>
     internal static string OfSuperuser(int majorVersion, TimeSpan? statementTimeout = null) =>
-        Of(majorVersion, statementTimeout) + " -c pg_stat_statements.track=none" + (majorVersion >= 17 ? " -c event_triggers=off" : "");
+        Of(majorVersion, statementTimeout) + " -c role=none -c pg_stat_statements.track=none" + (majorVersion >= 17 ? " -c event_triggers=off" : "");
 
     /// <summary>The same at a server of the version of a data directory.</summary>
     internal static string OfSuperuser(string dataDir, TimeSpan? statementTimeout = null) => OfSuperuser(VersionOf(dataDir), statementTimeout);

@@ -70,7 +70,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         foreach ((NodeName node, _) in world.State.Members)
         {
             known = SyncPolicy.RowOf(server, node) is { IsStreaming: true } row
-                ? known.SetItem(node, After(known.GetValueOrDefault(node), row, lookedMs, world.NowMs))
+                ? known.SetItem(node, After(known.GetValueOrDefault(node), Confirmed(row, world.State.Settings), lookedMs, world.NowMs))
                 : known.Remove(node);
         }
         foreach (Contact contact in contacts)
@@ -80,6 +80,10 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         }
         return known;
     }
+
+    /// <summary>With <c>remote_apply</c>, a standby that flushes WAL but does not replay it holds up commits too.</summary>
+    private static ConnectedStandby Confirmed(ConnectedStandby row, DynamicConfiguration settings) =>
+        settings.Postgresql.Parameters.GetValueOrDefault("synchronous_commit") is "remote_apply" ? row with { FlushLsn = ((Lsn)row.ReplayLsn).As<FlushEnd>() } : row;
 
     private static StandbyPulse After(StandbyPulse? before, ConnectedStandby row, long lookedMs, long nowMs)
     {
