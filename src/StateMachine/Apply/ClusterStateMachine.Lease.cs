@@ -97,6 +97,8 @@ public static partial class ClusterStateMachine
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
         context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
+        // Until the winner has applied this entry, it promotes a crashed PostgreSQL again. The position explains no fork of another member.
+        if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(c.Node, new(c.Timeline, new(ulong.MaxValue))));
         if (same is null) NotePromotion(context, c);
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);
@@ -143,6 +145,7 @@ public static partial class ClusterStateMachine
         var led = (Led)context.State.Leadership;
         if (led.Checkpointed) return context.Accept();
         string rule = context.Move(ClusterTrigger.Checkpoint, led with { Checkpointed = true });
+        context.State = context.State with { PendingPromotions = null };
         context.Record(rule, new LeaderCheckpointed(c.Node, c.Epoch, c.CheckpointLsn));
         return context.Accept();
     }

@@ -74,8 +74,8 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<Promotion>? FormerLineage { get; init; }
     /// <summary>
-    /// The election winners since the last recorded promotion, oldest first. Only they explain a timeline above the recorded one. Null when there is none, and
-    /// left out of snapshots then, as above.
+    /// The election winners since the last recorded promotion, oldest first, and that promotion's own until its checkpoint. Only they explain a timeline above
+    /// the recorded one. Null when there is none, and left out of snapshots then, as above.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<PendingPromotion>? PendingPromotions { get; init; }

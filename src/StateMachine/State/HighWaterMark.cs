@@ -30,7 +30,7 @@ public enum DataContinuity
     Reverted,
 }
 
-/// <summary>An election winner that has not reported a promotion. It may have started a timeline all the same.</summary>
+/// <summary>An election winner that has not reported its first checkpoint. It may have started a timeline that the log does not know.</summary>
 /// <param name="Node">The winner.</param>
 /// <param name="From">The end of its WAL at the election. Null for the leader of a standby cluster, whose timeline the log learns late.</param>
 public sealed record PendingPromotion(NodeName Node, WalPosition? From);

@@ -223,6 +223,24 @@ public sealed class RevertTests
         Assert.Contains("3000 bytes", Loss(cluster).Sentence);
     }
 
+    [Theory]
+    [InlineData("b", true)]
+    [InlineData("c", false)]
+    public void Winner_that_was_promoted_again_before_it_applied_its_report_stays_electable(string candidate, bool wins)
+    {
+        TestCluster cluster = Led();
+        cluster.Release(VacancyReason.Shutdown, shutdownLsn: 5000);
+        cluster.Accept(cluster.Stand("b", 5100));
+        cluster.Accept(cluster.Decline("c"));
+        cluster.Renew(5100);
+        cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, B, new(2), new(1), new(5100)));
+        cluster.Expire();
+
+        cluster.Accept(cluster.Stand(candidate, 9000, timeline: 3, history: [TestCluster.Fork(1, 5100), TestCluster.Fork(2, 6000)]));
+        cluster.Accept(new CloseElection(cluster.Vacancy.Id));
+        Assert.Equal(wins, cluster.State.Leader is not null);
+    }
+
     [Fact]
     public void Hand_promotion_stays_ineligible_after_another_promotion_took_the_same_timeline_and_fork()
     {
