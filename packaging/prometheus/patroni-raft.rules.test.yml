@@ -135,6 +135,34 @@ tests:
               summary: A disk of n1 in a is full, fails or hangs
               description: "The node gives leadership away and is not elected. `patroni-raft list` says which disk and what is wrong with it."
 
+  - name: the primary stalls
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_primary_stalled{scope="a",name="n1"}', values: '0x4 1x20'}
+      - {series: 'patroni_raft_primary_stalled{scope="a",name="n2"}', values: '0x24'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PatroniRaftPrimaryStalled
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a, name: n1}
+            exp_annotations:
+              summary: The primary n1 in a may not be serving clients
+              description: "`patroni-raft list` shows the cause, and whether a standby will take over."
+
+  - name: archive_command fails
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_archiving_fails{scope="a",name="n1"}', values: '0x4 1x20'}
+      - {series: 'patroni_raft_archiving_fails{scope="a",name="n2"}', values: '0x11 1 0x11'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PatroniRaftArchivingFails
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n1}
+            exp_annotations:
+              summary: WAL of n1 in a is not being archived
+              description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
+
   - name: nobody renews a certificate
     interval: 1m
     input_series:

@@ -77,6 +77,21 @@ groups:
           summary: A disk of {{ $labels.name }} in {{ $labels.scope }} is full, fails or hangs
           description: "The node gives leadership away and is not elected. `patroni-raft list` says which disk and what is wrong with it."
 
+      - alert: PatroniRaftPrimaryStalled
+        expr: patroni_raft_primary_stalled == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The primary {{ $labels.name }} in {{ $labels.scope }} may not be serving clients
+          description: "`patroni-raft list` shows the cause, and whether a standby will take over."
+
+      - alert: PatroniRaftArchivingFails
+        expr: patroni_raft_archiving_fails == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: WAL of {{ $labels.name }} in {{ $labels.scope }} is not being archived
+          description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
+
       - alert: PatroniRaftCertificateTrouble
         expr: patroni_raft_certificate_trouble == 1
         for: 5m

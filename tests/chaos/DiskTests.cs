@@ -135,6 +135,22 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
     });
 
     [Fact]
+    public Task A_hung_tablespace_fences_the_primary_and_another_takes_over() => shared.RunAsync(async cluster =>
+    {
+        ChaosNode old = await cluster.PrimaryAsync();
+        // Only the link, because the nodes of one host cannot share a location.
+        string location = Directory.CreateDirectory(Path.Combine(old.Directory, "tablespace")).FullName;
+        string link = Path.Combine(old.DataDirectory, "pg_tblspc", "99999");
+        using (new HungFile(Path.Combine(location, DiskProbe.FileName)))
+        {
+            File.CreateSymbolicLink(link, location);
+            await cluster.OtherPrimaryAsync(old);
+            File.Delete(link);
+        }
+        await HealthyAsync(cluster, old);
+    });
+
+    [Fact]
     public Task A_hung_raft_disk_of_the_raft_leader_does_not_hold_up_the_group() => shared.RunAsync(async cluster =>
     {
         ChaosNode old = await cluster.RaftLeaderAsync();

@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -59,6 +60,8 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.SlotsMovedToEnd => view with { ToldSlots = [.. view.Slots.Select(static slot => new SlotPosition(slot.Name, new(ulong.MaxValue)))] },
             Mutation.IgnoredSlotsDropped => view with { State = State with { Config = WithoutIgnoredSlots() } },
             Mutation.FormerLeaseIgnored => view with { FormerLeaseAtMs = long.MinValue / 2 },
+            Mutation.SynchronousSetNotHeld when view.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
+                view with { Stall = StallTracker.None },
             Mutation.UnguardedLeads => view with { GuardMissingSinceMs = null },
             Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>
                 view with { State = State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Pledges = null }) } },

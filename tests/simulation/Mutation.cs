@@ -160,4 +160,12 @@ internal enum Mutation
     CopiesMovedToEnd,
     /// <summary>Consumers of changes wait for no standby.</summary>
     FeedsNotHeldUp,
+
+    // A primary that does not serve.
+    /// <summary>Nobody opens new connections to the primary.</summary>
+    PortNotProbed,
+    /// <summary>The primary drops its synchronous standbys although nobody reaches it.</summary>
+    SynchronousSetNotHeld,
+    /// <summary>A primary that its standbys cannot reach is replaced although it commits for clients.</summary>
+    ServedClientsIgnored,
 }

@@ -79,6 +79,9 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.RecloneTurnIgnored, Plot.BestCopy, ["y"]),
         (Mutation.RecordLengthGuessed, Plot.BestCopy, ["y"]),
         (Mutation.RevertUnexplained, Plot.BestCopy, ["z"]),
+        (Mutation.PortNotProbed, Plot.Stalls, ["live"]),
+        (Mutation.SynchronousSetNotHeld, Plot.Stalls, ["live"]),
+        (Mutation.ServedClientsIgnored, Plot.Stalls, ["calm"]),
     ];
 
     private static readonly int Seeds =

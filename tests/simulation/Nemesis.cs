@@ -39,6 +39,7 @@ internal sealed partial class Nemesis(World world)
     {
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
+        if (Plot == Plot.Stalls) (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);
         if (patient) AwaitPrimary();
@@ -57,6 +58,12 @@ internal sealed partial class Nemesis(World world)
         if (world.Now < quietUntil)
         {
             world.At(quietUntil, Next);
+            return;
+        }
+        // Liveness is judged with one fault in place and no others.
+        if (Plot == Plot.Stalls)
+        {
+            StallPrimary();
             return;
         }
         if (Plot != Plot.None)
@@ -356,6 +363,7 @@ internal sealed partial class Nemesis(World world)
             node.Pg.HungUntil = 0;
             node.Pg.SlowUntil = 0;
             node.Pg.RefusesUntil = 0;
+            node.Pg.Stall = StallFault.None;
             node.Reboot();
             node.StartAgent();
         }

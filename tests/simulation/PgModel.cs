@@ -39,6 +39,7 @@ internal sealed class PgModel(World world, SimHost host)
 
     /// <summary>The longest WAL that the files held when the server was started.</summary>
     private Wal? received;
+    private Incarnation revertedIncarnation;
 
     public DataView? Special { get; set; } = new NoData();
     public Incarnation Incarnation { get; set; }
@@ -79,7 +80,8 @@ internal sealed class PgModel(World world, SimHost host)
 
     public bool HasData => Special is null;
     public bool HasProcesses => State != Processes.None;
-    public bool IsHung => (world.Now < HungUntil || host.DataDisk.Hangs) && State is Processes.Standby or Processes.Primary or Processes.Stopping;
+    public bool IsHung => (world.Now < HungUntil || host.DataDisk.Hangs || Stall == StallFault.AllStopped)
+        && State is Processes.Standby or Processes.Primary or Processes.Stopping;
     /// <summary>Whether something of it can commit. A hung one can: it may go on at any instant.</summary>
     public bool IsWritable => State == Processes.Primary || (WasWritable && State is Processes.Stopping or Processes.Orphans);
 
@@ -128,11 +130,23 @@ internal sealed class PgModel(World world, SimHost host)
         (Mark, FollowMark, IsRestored) = (mark, followed, true);
     }
 
-    /// <summary>Whether the directory went back to a snapshot and has not streamed since.</summary>
+    /// <summary>
+    /// Whether the directory went back to a snapshot and has not streamed since. A standby that the init system starts streams before its agent has noticed the
+    /// revert, and it stays reverted until it has caught up.
+    /// </summary>
     public bool IsReverted { get; set; }
+
+    private bool HasCaughtUp => world.Log.State.Members.GetValueOrDefault(host.Name)?.HighWater?.IsMissedBy(WalEnd) != true
+        && world.Commits.Acknowledged?.IsPrefixOf(Wal) != false;
 
     /// <summary>Whether an operator promoted it, and no election has accepted that since.</summary>
     public bool IsPromotedByHand { get; set; }
+
+    /// <summary>The lasting fault of <see cref="Plot.Stalls"/>.</summary>
+    public StallFault Stall { get; set; }
+
+    /// <summary>Whether its port is closed to the standbys.</summary>
+    public bool IsWalledOff => Stall is StallFault.PortBlocked or StallFault.StandbysBlocked;
 
     /// <summary>Until when its port refuses standbys.</summary>
     public long RefusesUntil { get; set; }
@@ -147,7 +161,7 @@ internal sealed class PgModel(World world, SimHost host)
         {
             (Incarnation, Wal, Control, CheckpointAt, CheckpointTimeline, MinRecovery, MinRecoveryTimeline, StandbySignal, Mark, FollowMark, Upstream) = files;
             (IsManaged, IsRuined, IsPromotedByHand, received) = facts;
-            (Special, IsReverted, IsRestored) = (null, true, true);
+            (Special, IsReverted, IsRestored, revertedIncarnation) = (null, true, true, Incarnation);
             Slots.Forget();
         };
     }
@@ -245,7 +259,7 @@ internal sealed class PgModel(World world, SimHost host)
             case Processes.Stopping when WasWritable && !IsHung && world.Rng.Chance(0.1):
                 Append(null);
                 break;
-            case Processes.Primary when !IsHung && world.Rng.Chance(world.WriteRate):
+            case Processes.Primary when !IsHung && Stall is not (StallFault.PortBlocked or StallFault.WalStuck) && world.Rng.Chance(world.WriteRate):
                 Append(null);
                 break;
             case Processes.Standby when !IsHung:
@@ -284,7 +298,7 @@ internal sealed class PgModel(World world, SimHost host)
         IsStreaming = EndIsKnown && !IsRuined && Upstream is { } name
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
-        IsReverted &= !IsStreaming;
+        IsReverted &= !(IsStreaming && (Incarnation != revertedIncarnation || HasCaughtUp));
         if (was != IsStreaming) host.Wake();
     }
 
@@ -398,6 +412,8 @@ internal sealed class PgModel(World world, SimHost host)
     private void Gone()
     {
         if (State == Processes.None) return;
+        // These faults are in the processes, and end with them.
+        if (Stall is StallFault.AllStopped or StallFault.PostmasterStopped or StallFault.SmartShutdown or StallFault.WalStuck) Stall = StallFault.None;
         IsLeftAlone = false;
         WasWritable = false;
         IsStreaming = false;
@@ -439,7 +455,19 @@ internal sealed class PgModel(World world, SimHost host)
             Processes.Orphans => IsMissed ? new ServerStopped() : new ServerRemnants(OrphanCount),
             Processes.Primary =>
                 new PrimaryServer(Wal.Timeline, Wal.End.As<WriteEnd>(), CheckpointTimeline, Wal.LsnOf(CheckpointAt).As<CheckpointStart>(), Wal.Branch.History)
-                { Standbys = world.Options.Synchronous ? ConnectedStandbys() : [] },
+                {
+                    Standbys = world.Options.Synchronous ? ConnectedStandbys() : [],
+                    IsShuttingDown = Stall == StallFault.SmartShutdown,
+                    Activity = world.Options.Plot != Plot.Stalls ? null : new()
+                    {
+                        FlushLsn = Wal.End,
+                        WaitsForWal = Stall is StallFault.WalStuck or StallFault.Overload,
+                        // A commit that waits for a standby has not completed.
+                        CompletedXid = world.Breaks(Mutation.ServedClientsIgnored) ? 0
+                            : Sync.Names.Count > 0 ? world.Commits.Acknowledged?.Length ?? 0 : Wal.Length,
+                        Run = Life,
+                    },
+                },
             Processes.Standby => Standby(EndIsKnown ? Wal : Wal.Of(Wal.Branch, Replayed)),
             _ => new ServerStarting(localSinceMs) { IsStopping = State == Processes.Stopping },
         };

@@ -64,4 +64,6 @@ internal enum Plot
     /// diverge at once.
     /// </summary>
     BestCopy,
+    /// <summary>A primary runs and does not serve, and the fault stays in place. Other acts are loads that must cause no failover.</summary>
+    Stalls,
 }

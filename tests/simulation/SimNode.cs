@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -22,6 +23,7 @@ internal sealed class SimNode : SimHost
     private readonly SlotMaintenance slots;
     private readonly HorizonWatch horizons;
     private readonly PrimaryReach reach;
+    private readonly PortMonitor ports;
     private readonly RemoteLook remote;
     private readonly MarkKeeper marks;
     private readonly CheckpointKeeper checkpoints;
@@ -43,6 +45,7 @@ internal sealed class SimNode : SimHost
         slots = new(world, this);
         horizons = new(world, this);
         reach = new(world, this);
+        ports = new(world, this);
         remote = new(world, this);
         marks = new(world, this);
         checkpoints = new(world, this);
@@ -106,6 +109,7 @@ internal sealed class SimNode : SimHost
         names.Forget();
         horizons.Forget();
         reach.Forget();
+        ports.Forget();
         remote.Forget();
         marks.Forget();
         Promises.Restore();
@@ -141,7 +145,7 @@ internal sealed class SimNode : SimHost
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
-        isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!));
+        isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
         marks.Keep(output.Mark);
         output = Broken.Say(seen, output);
         if (output.Awaited is { } standbys) awaited.Keep(standbys);
@@ -151,6 +155,7 @@ internal sealed class SimNode : SimHost
         if (output.Reaches is { } other) reach.Try(other);
         if (HasPostgres && SlotPlan.IsDue(output.View!, decision)) slots.Keep(output.View!);
         horizons.Ask(output.View!);
+        ports.Watch(output.Probes);
         if (output.LooksAgain) Wake();
         ArmTimer(output.WakeAtMs);
     }
@@ -166,6 +171,7 @@ internal sealed class SimNode : SimHost
         Clocks = ReadClocks(now),
         DataProbe = DataDisk.Probe(startedMs),
         RaftProbe = RaftDisk.Probe(startedMs),
+        PortProbe = ports.Latest,
         Promised = Promises.TakePromised(),
         IsAsking = Promises.IsAsking,
         Contacts = reach.TakeContacts(),
@@ -321,6 +327,9 @@ internal sealed class SimNode : SimHost
                 break;
             case LookAtRemote:
                 remote.Begin();
+                break;
+            case RequestFastShutdown:
+                if (Pg.State == Processes.Primary) Pg.BeginStop();
                 break;
             case RequestCheckpoint:
                 checkpoints.Ask();

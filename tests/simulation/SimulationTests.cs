@@ -33,7 +33,8 @@ public sealed class SimulationTests(ITestOutputHelper output)
         List<SimResult> failed = [];
         string[] decided = new string[count];
         long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0, silences = 0;
-        Parallel.For((long)start, (long)(start + count), seed =>
+        // Without a limit, the thread pool adds threads for as long as a long run lasts, and each holds a world.
+        Parallel.For((long)start, (long)(start + count), new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, seed =>
         {
             SimResult result = World.Run(SimOptions.Of((ulong)seed, plot: plot));
             decided[(ulong)seed - start] = $"{seed} {result.Decisions}\n";

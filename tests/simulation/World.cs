@@ -246,6 +246,7 @@ internal sealed class World
     public bool Stream(SimHost standby, SimHost? upstream, long atMost)
     {
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
+        if (upstream.Pg.IsWalledOff) return false;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby)) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;

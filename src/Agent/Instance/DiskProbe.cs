@@ -32,6 +32,9 @@ public sealed class DiskProbe : IDisposable
         new Thread(Run) { IsBackground = true, Name = "disk-probe" }.Start();
     }
 
+    /// <summary>The directory with the links to tablespaces, whose disks are probed for hangs only; null for none.</summary>
+    public Func<string>? Tablespaces { get; init; }
+
     /// <summary>The latest probe, under way or ended.</summary>
     public DiskProbeResult Latest => latest;
 
@@ -51,6 +54,7 @@ public sealed class DiskProbe : IDisposable
             try
             {
                 (long free, string error) = Probe(where);
+                if (Tablespaces?.Invoke() is { } links) ProbeTablespaces(links);
                 latest = latest with { EndedMs = BootClock.NowMs, FreeBytes = free, Error = error };
             }
             catch (IOException error) when (error.HResult is TooManyHere or TooManyOpen)
@@ -90,6 +94,38 @@ public sealed class DiskProbe : IDisposable
             }
         }
         return (free, "");
+    }
+
+    /// <summary>
+    /// A tablespace that is full or fails affects only its own tables, but one that hangs stops checkpoints and every backend that evicts its buffers. The file
+    /// is unlinked before it is written, because a clone needs the location empty.
+    /// </summary>
+    private static void ProbeTablespaces(string links)
+    {
+        string[] locations = [];
+        Ignoring(() => locations = [.. Directory.EnumerateFileSystemEntries(links).Where(static entry => new FileInfo(entry).LinkTarget is not null)]);
+        foreach (string location in locations)
+        {
+            Ignoring(() =>
+            {
+                using FileStream file = new(Path.Combine(location, FileName), Options);
+                File.Delete(file.Name);
+                file.Write(Content);
+                DurableFile.FlushData(file.SafeFileHandle, file.Name);
+            });
+        }
+
+        static void Ignoring(Action probe)
+        {
+            try
+            {
+                probe();
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                // The disk answered.
+            }
+        }
     }
 
     private static readonly FileStreamOptions Options = new()

@@ -25,6 +25,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private readonly SemaphoreSlim wake = new(0, 1);
     private readonly DirectoryObserver directory = new(instance, self, owner);
     private readonly DirectoryMarks marks = new(self);
+    private readonly ArchiveMonitor archive = new();
     private long startingSinceMs;
     private long unresponsiveSinceMs;
     private Postmaster? startingPostmaster;
@@ -143,6 +144,12 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 await Task.Delay(UnseenPause, cancellation);
                 proof = instance.Controller.VerifyStopped(out left);
             }
+            // An operator may have started PostgreSQL during this look. Its processes must not be fenced as remnants.
+            if (!left.All.IsEmpty && instance.Controller.Adopt() is not null)
+            {
+                directory.ForgetData();
+                return await LookAsync(actionNumber, cancellation);
+            }
             startingSinceMs = unresponsiveSinceMs = 0;
             await directory.LookAsync(actionNumber, cancellation);
             return new(actionNumber, began, directory.Data!, WithoutPostmaster(proof, left), null, directory.Control, null);
@@ -258,6 +265,8 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             : new PrimaryServer(status.Timeline, status.WriteLsn, status.CheckpointTimeline, status.CheckpointLsn, history)
             {
                 Notes = history.IsEmpty ? [] : directory.Notes,
+                Activity = status.Activity,
+                IsShuttingDown = PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Stopping },
                 Standbys = [.. status.Replication.Select(
                     static row => new ConnectedStandby(row.ApplicationName, row.State == "streaming", row.WriteLsn ?? default, row.FlushLsn ?? default,
                         row.ReplayLsn ?? default) { SentLsn = row.SentLsn ?? default })],
@@ -266,6 +275,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         return new(actionNumber, began, directory.Data!, server, status, directory.Control, status.Upstream is { } from ? new(from.Host, from.Port) : null)
         {
             ArchiveWaiting = waiting,
+            ArchivingFails = archive.Fails(status.Archiver, waiting, began),
             TurnedAway = status is { InRecovery: true, Receiver: not { IsStreaming: true }, PrimaryConninfo.Length: > 0 } ? logRead.Refusal : "",
             Beginning = server is StandbyServer standby ? BeginningOf(standby) : null,
         };

@@ -38,6 +38,8 @@ public sealed record Observation(
 
     /// <summary>WAL files of a primary that wait for archive_command.</summary>
     public int ArchiveWaiting { get; init; }
+    /// <summary>Whether they are not being archived.</summary>
+    public bool ArchivingFails { get; init; }
     /// <summary>The first WAL of a standby's timeline as it came here; null when there is no timeline before it, or not enough of it yet.</summary>
     public TimelineBeginning? Beginning { get; init; }
 }

@@ -63,6 +63,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
             parts.Feeds.Maintain(slotPlan, seen.BeganMs);
         }
         parts.Horizons.Ask(view);
+        parts.Ports.Watch(output.Probes, view.State);
         parts.Remote.WatchSender(view, seen);
         status.Publish(output, State, seen, slotPlan, look.ServerVersion);
         if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
@@ -148,6 +149,9 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
                 break;
             case RequestCheckpoint:
                 parts.Checkpoints.Ask(view.State);
+                break;
+            case RequestFastShutdown:
+                parts.Instance.Controller.RequestFastShutdown();
                 break;
             case EndAgent end:
                 LogEnding(parts.Log, end.IsError ? "refused" : "requested");

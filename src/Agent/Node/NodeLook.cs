@@ -18,6 +18,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
 {
     /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
     private const int ReadingLimitMs = 20;
+    private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows until that is fixed: see PostgreSQL's log";
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
 
     /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>
@@ -50,6 +51,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Clocks = ReadClocks(),
             DataProbe = parts.DataProbe.Latest,
             RaftProbe = voter.RaftProbe.Latest,
+            PortProbe = parts.Ports.Latest,
             Promised = parts.Rounds.TakePromised(),
             IsAsking = parts.Rounds.IsAsking,
             IsReaching = parts.Reach.IsUnderWay,
@@ -145,6 +147,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 : parts.Configuration.Trouble(status) is { Length: > 0 } trouble ? trouble
                 : parts.Addresses.Problem.Length > 0 ? parts.Addresses.Problem
                 : seen.TurnedAway.Length > 0 ? $"it gets no WAL, because whom it follows turns it away: {seen.TurnedAway}"
+                : seen.ArchivingFails ? ArchiveNote
                 : voter.Certificates.Trouble,
             WatchdogFailed = watchdogFailed,
         };

@@ -50,6 +50,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Fencing = new(Instance.Controller, Guard, Actions, Looks.Trigger, Log);
         Rounds = new(voter, Instance, () => Fencing.IsArmed);
         Reach = new(wake, voter.Ending);
+        Ports = new(Instance, voter.Self, wake, voter.Ending);
         Remote = new(voter, Instance, Looks, Log);
         Checkpoints = new(Instance, Looks.Trigger, Log, voter.Ending);
         Callbacks = new(Instance, new(loggers.CreateLogger<Callbacks>()));
@@ -61,7 +62,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Poolers = new(files, voter.Cluster, Instance, wake, voter.Ending, loggers.CreateLogger<PoolerKeeper>());
         Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());
         Configuration = new(voter, Instance, Log);
-        DataProbe = new(ProbedDirectories, wake);
+        DataProbe = new(ProbedDirectories, wake) { Tablespaces = () => Path.Combine(Instance.Settings.DataDir, "pg_tblspc") };
     }
 
     /// <summary>The log of the HA loop, under one name whichever part speaks.</summary>
@@ -77,6 +78,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public Fencing Fencing { get; }
     public PromiseRounds Rounds { get; }
     public HostReach Reach { get; }
+    public PortMonitor Ports { get; }
     public RemoteLook Remote { get; }
     public CheckpointKeeper Checkpoints { get; }
     public CallbackKeeper Callbacks { get; }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -25,6 +26,8 @@ public sealed record NodeSnapshot
     public string Refusal { get; init; } = "";
     /// <summary>WAL files of the running primary that wait for archive_command.</summary>
     public int ArchiveWaiting { get; init; }
+    /// <summary>Whether they are not being archived.</summary>
+    public bool ArchivingFails { get; init; }
     /// <summary>The replication slots of this node, and what it does about each.</summary>
     public ImmutableArray<SlotDuty> Slots { get; init; } = [];
     /// <summary>Which certificates of this node end soon, or cannot be used although they are new; empty when all is well.</summary>
@@ -72,6 +75,10 @@ public sealed record NodeSnapshot
     /// may be elected before its lease ends (<c>synchronous_fast_failover</c>): <c>/primary</c> and <c>/leader</c> do not offer it then.
     /// </summary>
     public bool IsSilenced { get; init; }
+    /// <summary>Whether this primary runs but does not serve clients, so that health checks fail.</summary>
+    public bool IsStalled { get; init; }
+    /// <summary>The sign of a stall that the member's status reports, which comes before <see cref="IsStalled"/>.</summary>
+    public StallCause Stall { get; init; }
     /// <summary>What the log's target has not taken yet.</summary>
     public LogBacklog Log { get; init; }
 

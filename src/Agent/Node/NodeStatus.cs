@@ -6,6 +6,7 @@ using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 
@@ -18,6 +19,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private long groupSeenMs = BootClock.NowMs;
     private NodeRule? lastRule;
     private string lastRefusal = "";
+    private string? lastStall;
     private PostgresRole lastRole;
     private bool wasInDoubt;
     private long? doubtToldMs;
@@ -49,7 +51,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         }
         wasInDoubt = isInDoubt;
         string refusal = (view.Server as ServerRefusing)?.Reason ?? "";
-        if (refusal != lastRefusal && refusal.Length > 0) LogRefused(refusal);
+        if (refusal != lastRefusal && refusal.Length > 0) LogTrouble(refusal);
         lastRefusal = refusal;
         if (decision.Rule == lastRule) return;
         (lastRule, RuleSinceMs) = (decision.Rule, view.NowMs);
@@ -63,6 +65,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         long now = view.NowMs;
         RaftStatus figures = voter.Raft.GetStatus();
         LeaseKeeper lease = known.Lease;
+        string? stall = StallRules.Note(view);
         if (figures.Leader is not null) groupSeenMs = now;
         snapshot = new()
         {
@@ -82,6 +85,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             DcsLastSeenUnixSeconds = figures.Leader is null ? snapshot.DcsLastSeenUnixSeconds : view.UnixNowMs / 1000,
             GroupSilentMs = now - groupSeenMs,
             ArchiveWaiting = seen.ArchiveWaiting,
+            ArchivingFails = seen.ArchivingFails,
             Slots = slotPlan,
             Vip = parts.Addresses.View(now),
             CertificateTrouble = voter.Certificates.Trouble,
@@ -94,8 +98,12 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Upstream = (view.Server as StandbyServer)?.Upstream,
             Synchronous = SyncView.Of(known.Sync.Progress, now, view.UnixNowMs, seen.Status),
             IsSilenced = PledgeRules.IsSilenced(view),
+            IsStalled = StallRules.IsDown(view),
+            Stall = stall is null ? StallCause.None : view.Stall.Cause,
             Log = voter.Backlog(),
         };
+        if (stall is not null && stall != lastStall) LogTrouble(stall);
+        lastStall = stall;
         if (view.Report.Role != lastRole)
         {
             LogRole(view.Report.Role);
@@ -115,7 +123,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private partial void LogDoubt();
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Reason}")]
-    private partial void LogRefused(string reason);
+    private partial void LogTrouble(string reason);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "{Reason} [{Rule}]")]
     private partial void LogDecision(string reason, string rule);

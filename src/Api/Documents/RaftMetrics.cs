@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Prometheus;
@@ -30,6 +31,8 @@ internal sealed class RaftMetrics
     private readonly Gauge maintenance;
     private readonly Gauge fenced;
     private readonly Gauge diskTrouble;
+    private readonly Gauge primaryStalled;
+    private readonly Gauge archivingFails;
     private readonly Gauge certificateTrouble;
     private readonly Gauge vip;
     private readonly Gauge syncStandbys;
@@ -68,6 +71,10 @@ internal sealed class RaftMetrics
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if an operator fenced this node, so that its PostgreSQL stays stopped, 0 otherwise.");
         diskTrouble = make.CreateGauge(
             "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, so that it does not lead, 0 otherwise.");
+        primaryStalled = make.CreateGauge("patroni_raft_primary_stalled",
+            "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
+        archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
+            "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         certificateTrouble = make.CreateGauge("patroni_raft_certificate_trouble",
             "Value is 1 while certificates of this node's Raft port or REST API end soon, or renewed ones cannot be used, 0 otherwise.");
         vip = make.CreateGauge("patroni_raft_vip", "Value is 1 if the address, which follows the primary, is up at this node, 0 otherwise.", labelNames: ["address"]);
@@ -130,6 +137,8 @@ internal sealed class RaftMetrics
             maintenance.Set(self?.Maintenance is null ? 0 : 1);
             fenced.Set(self?.Fence is null ? 0 : 1);
             diskTrouble.Set(snapshot.Report.DiskTrouble.Length > 0 ? 1 : 0);
+            primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
+            archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
             SetVip(snapshot.Vip);
             syncStandbys.Set(sync.Confirmed);

@@ -17,6 +17,8 @@ internal static class HealthRules
     /// <param name="query">Its parameters.</param>
     public static bool Passes(HealthCheck check, StatusView view, long nowMs, in HealthQuery query) => check switch
     {
+        // A restart of the agent would not help, so liveness is not affected.
+        not HealthCheck.Liveness when view.Snapshot.IsStalled => false,
         HealthCheck.Primary => IsPrimary(view, nowMs),
         // Patroni's leader key has one holder: where a failover does not wait for the lease, a former leader and the next may both have one for a while.
         HealthCheck.Leader => view.Snapshot.HoldsLease(nowMs) && !view.Snapshot.IsSilenced,

@@ -195,6 +195,12 @@ public sealed partial class InstanceController : IDisposable
         }
     }
 
+    /// <summary>Asks for a fast shutdown without waiting for it.</summary>
+    public void RequestFastShutdown()
+    {
+        if (Current is { } running) Send(running, Libc.SigInt);
+    }
+
     /// <summary>SIGHUP: read the configuration files again.</summary>
     public SignalResult Reload() =>
         Current is { } running ? Send(running, Libc.SigHup) : new SignalResult.Refused($"PostgreSQL in {DataDir} is not running");

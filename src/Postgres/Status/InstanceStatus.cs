@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -66,6 +67,10 @@ public sealed record InstanceStatus
     /// Lines of the configuration files that the server does not take (pg_file_settings), each with file, line and reason; seconds old at most.
     /// </summary>
     public ImmutableArray<string> FileErrors { get; init; } = [];
+    /// <summary>The archiver of a primary that has one; seconds old at most.</summary>
+    public ArchiverStatus? Archiver { get; init; }
+    /// <summary>What the clients of a primary are doing; null on a standby.</summary>
+    public PrimaryActivity? Activity { get; init; }
     /// <summary>What clients of a primary have open.</summary>
     public OpenTransactions Transactions { get; init; } = OpenTransactions.None;
     /// <summary>

@@ -3,11 +3,12 @@ using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 
-/// <summary>An open connection with the prepared status queries; four statements, one round trip.</summary>
+/// <summary>An open connection with the prepared status queries; five statements, one round trip.</summary>
 internal sealed class StatusSession : IAsyncDisposable
 {
     private readonly NpgsqlConnection connection;
@@ -18,6 +19,7 @@ internal sealed class StatusSession : IAsyncDisposable
     private readonly int version;
     private readonly SlowReading<ImmutableArray<string>> fileErrors = new([]), notWaiting = new([]);
     private readonly SlowReading<OpenTransactions> transactions = new(OpenTransactions.None);
+    private readonly SlowReading<ArchiverStatus?> archiver = new(null);
 
     private StatusSession(NpgsqlConnection connection, NpgsqlBatch batch, PostgresSettings settings, string login)
     {
@@ -37,7 +39,8 @@ internal sealed class StatusSession : IAsyncDisposable
         {
             NpgsqlBatch batch = new(connection);
             int major = connection.PostgreSqlVersion.Major;
-            foreach (string sql in new[] { Main(major), Replication, Slots(major), Settings(settings) }) batch.BatchCommands.Add(new(sql));
+            foreach (string sql in new[] { Main(major), Replication, Slots(major), Settings(settings), ActivityQuery.Of(major) })
+                batch.BatchCommands.Add(new(sql));
             await batch.PrepareAsync(cancellation);
             return new(connection, batch, settings, login);
         }
@@ -73,9 +76,13 @@ internal sealed class StatusSession : IAsyncDisposable
         var pending = ImmutableArray.CreateBuilder<PendingSetting>();
         while (await reader.ReadAsync(cancellation))
             if (Pending(reader) is { } setting) pending.Add(setting);
+        await reader.NextResultAsync(cancellation);
+        PrimaryActivity? activity = await reader.ReadAsync(cancellation) ? ActivityQuery.Read(reader, main.FlushLsn) : null;
         await reader.CloseAsync();
         return main with
         {
+            Activity = activity,
+            Archiver = main.InRecovery ? null : await archiver.GetAsync(() => ReadArchiverAsync(cancellation)),
             Replication = replication.ToImmutable(),
             Slots = slots.ToImmutable(),
             PendingRestart = pending.ToImmutable(),
@@ -103,6 +110,13 @@ internal sealed class StatusSession : IAsyncDisposable
             // The views may be forbidden to a user that is no superuser; the status does not depend on them.
             return [];
         }
+    }
+
+    private async Task<ArchiverStatus?> ReadArchiverAsync(CancellationToken cancellation)
+    {
+        await using NpgsqlCommand command = new(ArchiverStatus.Query, connection);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
+        return await reader.ReadAsync(cancellation) ? new(reader.GetInt64(0), reader.GetBoolean(1)) : null;
     }
 
     private async Task<OpenTransactions> ReadTransactionsAsync(CancellationToken cancellation)

@@ -119,8 +119,13 @@ public static partial class CommandCodec
 
     private static MemberReport ReadReportWithWal(ref WireReader r)
     {
-        MemberReport report = ReadReport(ref r) with { IsReverted = r.Bool(), Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null };
-        return report is { Flushed: null, IsReverted: false } ? throw new UndecodableException("A report lacks the WAL position that its kind announces.") : report;
+        MemberReport report = ReadReport(ref r) with
+        {
+            IsReverted = r.Bool(),
+            CannotReachLeader = r.Bool(),
+            Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null,
+        };
+        return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
     }
 
     private static DataContinuity ReadContinuity(ref WireReader r) => r.Enum<DataContinuity>() is not DataContinuity.Continuous and var continuity

@@ -46,7 +46,7 @@ public static partial class CommandCodec
         ExpireLeader => CommandTag.ExpireLeader,
         ReportPromoted => CommandTag.ReportPromoted,
         ReportCheckpointed => CommandTag.ReportCheckpointed,
-        TouchMember { Report: { Flushed: not null } or { IsReverted: true } } => CommandTag.TouchMemberWithWal,
+        TouchMember touch when IsExtended(touch.Report) => CommandTag.TouchMemberWithWal,
         TouchMember => CommandTag.TouchMember,
         ExpireMember => CommandTag.ExpireMember,
         PatchConfig => CommandTag.PatchConfig,
@@ -190,6 +190,9 @@ public static partial class CommandCodec
         }
     }
 
+    /// <summary>Whether the report has a field of feature level 7. Other reports keep the form that earlier versions read.</summary>
+    private static bool IsExtended(MemberReport report) => report.Flushed is not null || report.IsReverted || report.CannotReachLeader;
+
     private static void WriteReport(WireWriter w, MemberReport r)
     {
         w.Text(r.ApiUrl);
@@ -214,8 +217,9 @@ public static partial class CommandCodec
         w.Byte((byte)r.Origin);
         w.Text(r.DiskTrouble);
         w.Bool(r.WatchdogFailed);
-        if (r is { Flushed: null, IsReverted: false }) return;
+        if (!IsExtended(r)) return;
         w.Bool(r.IsReverted);
+        w.Bool(r.CannotReachLeader);
         w.Bool(r.Flushed is not null);
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);

@@ -70,6 +70,9 @@ public sealed record DynamicConfiguration
     /// <summary>How long a stop may take with synchronous mode; 0 is without limit.</summary>
     public long PrimaryStopTimeoutMs { get; private init; }
 
+    /// <summary>How long a primary may run without serving clients; 0 only reports it, and null derives the time from ttl.</summary>
+    public long? PrimaryStallTimeoutMs { get; private init; }
+
     /// <summary>Postpones an election while WAL still arrives; 0 is off.</summary>
     public long PrimaryRaceBackoffMs { get; private init; }
 
@@ -188,6 +191,7 @@ public sealed record DynamicConfiguration
             MaxTimelinesHistory = Int(d["max_timelines_history"], 0),
             PrimaryStartTimeoutMs = SettingReader.Milliseconds(d["primary_start_timeout"] ?? d["master_start_timeout"]) ?? 300_000,
             PrimaryStopTimeoutMs = SettingReader.Milliseconds(d["primary_stop_timeout"] ?? d["master_stop_timeout"]) ?? 0,
+            PrimaryStallTimeoutMs = SettingReader.Milliseconds(d["primary_stall_timeout"]),
             PrimaryRaceBackoffMs = SettingReader.Milliseconds(d["primary_race_backoff"]) ?? 0,
             SynchronousMode = remote is not null ? SynchronousMode.Off : ReadSynchronousMode(d["synchronous_mode"]),
             SynchronousModeStrict = SettingReader.Boolean(d["synchronous_mode_strict"]) ?? false,

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 
 namespace Patroni.Raft.StateMachine.Configuration;
 
@@ -19,6 +20,12 @@ public static partial class DynamicConfigurationRules
         CheckTimings(document, problems, featureLevel);
         CheckSlots(document, problems, featureLevel);
         CheckWalKeepSize(document, problems);
+        // Earlier versions refuse the key, also with an empty value, and every member must come to the same result.
+        if (featureLevel < StallRules.Level && document.Entries.Any(static entry => entry.Key == "primary_stall_timeout"))
+        {
+            problems.Add(new("primary_stall_timeout", $"needs feature level {StallRules.Level}: upgrade all members first",
+                ConfigurationProblemKind.UnknownKey, 0, null));
+        }
         if (featureLevel >= ClusterStateMachine.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
     }
 

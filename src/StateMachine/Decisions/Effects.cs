@@ -58,6 +58,9 @@ public sealed record EndAgent(bool IsError) : Effect;
 /// <summary>Ask the primary for a checkpoint, beside everything else.</summary>
 public sealed record RequestCheckpoint : Effect;
 
+/// <summary>Turn a smart shutdown into a fast one. A fast shutdown that is under way continues unchanged.</summary>
+public sealed record RequestFastShutdown : Effect;
+
 /// <summary>
 /// Ask the primary outside of the cluster for its timeline and history, beside everything else; <see cref="NodeView.Remote"/> has the answer.
 /// </summary>

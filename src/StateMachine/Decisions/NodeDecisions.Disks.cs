@@ -32,7 +32,8 @@ public static partial class NodeDecisions
     /// </summary>
     public static bool LetsLeaseExpire(NodeView view) =>
         view.State.Leader == view.Self
-        && ((view.Disks.Hangs && view.Server is not ServerStopped) || (!view.AreMarksKnown && view.Server is ServerStopped or ServerRemnants))
+        && (((view.Disks.Hangs || IsFencedForStall(view)) && view.Server is not ServerStopped)
+            || (!view.AreMarksKnown && view.Server is ServerStopped or ServerRemnants))
         && GivesWay(view);
 
     private static bool GivesWay(NodeView view)

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -164,8 +165,8 @@ public static partial class NodeDecisions
                         ?? Decision.Do(NodeRule.LeaderCheckpoint, "a checkpoint lets former primaries rewind to this one", new RequestCheckpoint());
             case PrimaryServer:
                 return SwitchAway(view, led) ?? AtRest(view.Self, view.Self);
-            // Clients may be served all the same, so it is left to people: they can switch away from it, or restart it.
-            case ServerUnresponsive when IsHung(view):
+            // Only the agent's own query hangs, and clients may be served. A server that answers no new connection is a stall.
+            case ServerUnresponsive when IsHung(view) || view is { Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
                 return SwitchAway(view, led)
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
                         $"{HungReason}; it stays primary as long as the lease is renewed: restart it, or fail over, if it serves nobody");
@@ -189,7 +190,7 @@ public static partial class NodeDecisions
         HandoverRequest? request = view.State.Handover;
         bool handover = request is not null && request.IsDue(view.UnixNowMs) && view.Data is PresentData { IsStandby: false };
         if (handover && SwitchoverRules.Choose(view.State, view.Self, request!, led.Promotion.Timeline, false).Candidate is { } candidate
-            && (view.Data is PresentData { ShutDownCleanly: true } || WasKilledInItsStop(view, candidate)))
+            && (view.Data is PresentData { ShutDownCleanly: true } || IsDownForFailover(view, request!) || WasKilledInItsStop(view, candidate)))
         {
             VacancyReason why = request!.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return Release(view, led.Lease, why, $"{(why == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
@@ -274,6 +275,7 @@ public static partial class NodeDecisions
         if (request.Leader is { } named && named != view.Self)
             return Decision.Do(NodeRule.SwitchoverOtherLeader, $"the requested switchover names {named} as leader",
                 new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: {named} is not the leader, {view.Self} is")));
+        if (FenceForFailover(view, led, request) is { } fence) return fence;
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
         return choice.Candidate is { } candidate
             ? HoldClients(view, request, candidate)

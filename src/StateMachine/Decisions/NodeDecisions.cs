@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -39,6 +40,7 @@ public static partial class NodeDecisions
         new("it is giving leadership away", Releasing),
         new("a disk is full, fails or hangs", DiskTrouble),
         new("its data went back in time", WhenReverted),
+        new("its primary runs but does not serve clients", WhenStalled),
         new("it ends", static view => LeaveSetFirst(view, Shutdown(view))),
         new("an operator fenced it", static view => LeaveSetFirst(view, Fenced(view))),
         new("it is a synchronous standby, and the primary is gone", Pledge),
@@ -205,6 +207,8 @@ public static partial class NodeDecisions
         // It is never renewed again, so there is nothing to wait for before it is given up.
         if (lease.Epoch.Generation != view.State.Generation) return OfFormerGeneration(view, lease);
         if (view.State.Settings.Pause) return LeaveAlone(view);
+        if (view.Server is not ServerStopped && StallRules.Hangs(view))
+            return Decision.Do(NodeRule.StallFence, $"the agent ends, and {StallRules.Describe(view)}; it is killed, because a clean stop would hang", new Fence());
         if (view.Server is not ServerStopped)
             return Decision.Do(NodeRule.ShutdownStopLeader, "the agent ends; PostgreSQL stops cleanly before leadership is given away",
                 new RunAction(new StopAction(true)));

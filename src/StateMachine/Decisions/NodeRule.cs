@@ -63,6 +63,10 @@ public sealed class NodeRule
     internal static readonly NodeRule RejoinWaitCheckpoint = new("rejoin.wait-checkpoint", RuleKind.Trouble);
     internal static readonly NodeRule ResumeHolderUnreachable = new("resume.holder-unreachable", RuleKind.Trouble);
     internal static readonly NodeRule RevertedFence = new("reverted.fence", RuleKind.Trouble);
+    internal static readonly NodeRule StallFence = new("stall.fence", RuleKind.Trouble);
+    internal static readonly NodeRule StallShutdown = new("stall.shutdown", RuleKind.Trouble);
+    internal static readonly NodeRule StallStop = new("stall.stop", RuleKind.Trouble);
+    internal static readonly NodeRule FailoverFence = new("failover.fence", RuleKind.Routine);
     internal static readonly NodeRule RevertedLeaveSet = new("reverted.leave-set", RuleKind.Trouble);
     internal static readonly NodeRule StandbyDiverged = new("standby.diverged", RuleKind.Trouble);
     internal static readonly NodeRule StandbyOtherSystem = new("standby.other-system", RuleKind.Trouble);

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -145,6 +146,9 @@ public sealed record NodeView
     public string? BadRecord { get; init; }
     /// <summary>The WAL position that this member is known to have had and no longer has, or null; see <see cref="RevertRules.Missing"/>.</summary>
     public WalPosition? MissingWal { get; init; }
+
+    /// <summary>What the leader has seen of its own PostgreSQL's service.</summary>
+    public StallTracker Stall { get; init; } = StallTracker.None;
 
     /// <summary>Whether PostgreSQL has run without interruption since this agent last saw it stream.</summary>
     public bool HasStreamedSinceStart { get; init; }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -57,6 +58,12 @@ public sealed record PrimaryServer(
     public ImmutableArray<ConnectedStandby> Standbys { get; init; } = [];
     /// <summary>When and why the timelines of the history were left, as far as its files tell.</summary>
     public ImmutableArray<SwitchNote> Notes { get; init; } = [];
+
+    /// <summary>What its clients are doing; null when that is not known.</summary>
+    public PrimaryActivity? Activity { get; init; }
+
+    /// <summary>Whether a smart shutdown has begun: open sessions continue, and new ones are refused.</summary>
+    public bool IsShuttingDown { get; init; }
 }
 
 /// <summary>What PostgreSQL's history files say of a switch of timeline.</summary>

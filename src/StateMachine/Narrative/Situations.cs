@@ -53,6 +53,8 @@ public static class Situations
     {
         LeaderLease lease = led.Lease;
         long age = Math.Max(0, unixNowMs - lease.RenewedUnixMs);
+        // A leader in trouble may give up a lease that it still renews.
+        bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 };
         if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
                 ? $"the cluster is paused and the lease of {lease.Holder} needs no renewals: nothing fails over until it is resumed"
@@ -64,14 +66,18 @@ public static class Situations
                     + $"the Raft leader has counted the ttl on its own clock");
         else if (lease.RenewedUnixMs > 0)
             reasons.Add(
-                $"its lease was renewed {EventSentences.Seconds(age)} ago and lasts {EventSentences.Seconds(lease.TtlMs)}; as long as it is renewed nothing "
-                    + $"fails over");
+                $"its lease was renewed {EventSentences.Seconds(age)} ago and lasts {EventSentences.Seconds(lease.TtlMs)}"
+                    + (isTroubled ? "" : "; as long as it is renewed nothing fails over"));
         AddHolder(state, led, reasons);
         AddRequest(state, events, led, reasons);
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == lease.Holder) continue;
-            reasons.Add(SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline) is { } unfit
+            // A standby cannot stream from a primary that is down or out of reach, and a failover does not ask that of it.
+            bool primaryRuns = !member.Report.CannotReachLeader
+                && state.Members.GetValueOrDefault(lease.Holder) is null or { Report.State: PostgresState.Running };
+            if (member.Report.CannotReachLeader) reasons.Add($"{member.Name} cannot connect to PostgreSQL on {lease.Holder}");
+            reasons.Add(SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline, primaryRuns) is { } unfit
                 ? $"{member.Name} could not take over: {unfit}{(member.Report.Note.Length > 0 ? $" ({member.Report.Note})" : "")}"
                 : $"{member.Name} could take over");
         }

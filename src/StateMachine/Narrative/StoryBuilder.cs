@@ -248,6 +248,7 @@ internal sealed class StoryBuilder
             (VacancyReason.Fenced, var from) => $"an operator fenced {from}, and {who} took over",
             (VacancyReason.StandbysDetached, var from) => $"the synchronous standbys of {from} found it gone, and {who} took over before its lease ended",
             (VacancyReason.DataReverted, var from) => $"the data of {from} went back in time, and {who} took over",
+            (VacancyReason.Stalled, var from) => $"PostgreSQL on {from} stopped serving clients, and {who} took over",
             (VacancyReason.PromotionFailed, var from) => $"{from} could not be promoted, and {who} took over",
             (_, var from) => $"the PostgreSQL of {from} could not run, and {who} took over",
         };

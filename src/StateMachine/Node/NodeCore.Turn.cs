@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -59,10 +60,11 @@ public sealed partial class NodeCore
             Addresses = addresses,
             Asks = asks,
             Reaches = reaches,
+            Probes = StallRules.TargetOf(view),
             Decision = decision,
             View = view,
             IsRegistered = isRegistered,
-            LooksAgain = hasPostgres && view.SeenBeforeVacancy,
+            LooksAgain = hasPostgres && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs)),
             TriesUpstream = next.Source.IsDue,
             WakeAtMs = wakeAtMs,
             Proven = proven,
@@ -186,6 +188,7 @@ public sealed partial class NodeCore
         if (view.Promise is { } promise) At(promise.UntilMs);
         if (FailsafeRules.RoundDueMs(view, next.Failsafe) is var round && round > now) At(round);
         if (seen.DataProbe.IsLate(now) || seen.RaftProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
+        if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
         if (!seen.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Contact));

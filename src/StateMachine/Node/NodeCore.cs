@@ -66,6 +66,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Replayed = server is StandbyServer { ReplayLsn: var replayed } && replayed != known.Replayed.Lsn ? (replayed, seen.LookedMs) : known.Replayed,
             Replay = known.Replay.Observe(self, world.State, world.Data, server, seen.LookedMs, world.Remote),
             Continuity = known.Continuity.Observe(world),
+            Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs),
             Source = known.Source.Observe(world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, seen.LookedMs, seen.Contacts),
             // A primary reaches its standbys, which says nothing of a primary.
@@ -100,6 +101,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             WalArrivedAfterMs = known.WalArrived.AfterMs + world.NowMs - seen.LookedMs,
             BadRecord = known.Replay.Reason,
             MissingWal = missing,
+            Stall = known.Stall,
             HasStreamedSinceStart = known.Continuity.HasStreamed,
             UnheardStandbys = known.Continuity.Unheard(world, seen.Clock),
             ReportedAtMs = seen.Clock.TouchAtMs(self),
@@ -115,7 +117,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Pledged = known.Pledged,
             IsDetached = known.Upstream is { Name: null, IsBeingSet: false },
             HasReported = world.State.Members.TryGetValue(self, out Member? member) && member.LastTouch.Proposer == proposer,
-            Report = NodeReport.Of(world, server, known, isReverted: missing is not null),
+            Report = NodeReport.Of(world, server, known, isReverted: missing is not null, seen.PortProbe),
         };
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -31,6 +32,8 @@ public sealed record Observed : NodeInput
     public DiskProbeResult DataProbe { get; init; } = DiskProbeResult.None;
     /// <summary>The latest probe of the Raft directory.</summary>
     public DiskProbeResult RaftProbe { get; init; } = DiskProbeResult.None;
+    /// <summary>The latest probe of the leader's PostgreSQL (<see cref="NodeOutput.Probes"/>).</summary>
+    public PortProbe PortProbe { get; init; } = PortProbe.None;
     /// <summary>Rounds of questions to which everybody asked said yes since the last turn.</summary>
     public ImmutableArray<PromisedRound> Promised { get; init; } = [];
     /// <summary>Whether a round of questions is under way.</summary>

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 
 namespace Patroni.Raft.StateMachine.Node;
 
@@ -7,5 +8,6 @@ internal static class NodeNotes
 {
     /// <summary>The note after a decision; while something is done the one before stands.</summary>
     public static string Of(Decision decision, NodeView view, string before) =>
-        (view.Server as ServerRefusing)?.Reason ?? (decision.IsTrouble ? decision.Reason : NodeDecisions.WhatFails(view) ?? (view.IsBusy ? before : ""));
+        StallRules.Note(view) ?? (view.Server as ServerRefusing)?.Reason
+            ?? (decision.IsTrouble ? decision.Reason : NodeDecisions.WhatFails(view) ?? (view.IsBusy ? before : ""));
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;
@@ -35,6 +36,8 @@ public sealed record NodeOutput
     public PromisedRound? Asks { get; init; }
     /// <summary>The node to whose host a connection is to be tried, the primary or a silent standby of this one; null when none is.</summary>
     public NodeName? Reaches { get; init; }
+    /// <summary>The leader whose PostgreSQL is probed with new connections from now on; null when none is.</summary>
+    public ProbeTarget? Probes { get; init; }
     /// <summary>The answer to <see cref="ConfigRead"/>; null when nothing is taken now.</summary>
     public TakeConfiguration? Configuration { get; init; }
     /// <summary>What was decided and why; null when the input was no look at the world.</summary>

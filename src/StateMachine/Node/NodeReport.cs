@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -20,7 +21,8 @@ internal static class NodeReport
     /// <param name="server">The processes, with the upstream that is known.</param>
     /// <param name="known">What the node remembers.</param>
     /// <param name="isReverted">Whether the data has less WAL than it had.</param>
-    public static MemberReport Of(NodeView world, ServerView server, NodeState known, bool isReverted)
+    /// <param name="probe">The latest probe of the leader's PostgreSQL.</param>
+    public static MemberReport Of(NodeView world, ServerView server, NodeState known, bool isReverted, PortProbe probe)
     {
         var data = world.Data as PresentData;
         MemberReport place = world.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
@@ -48,6 +50,7 @@ internal static class NodeReport
             Origin = known.Origin,
             Flushed = RevertRules.Flushed(world, server),
             IsReverted = isReverted,
+            CannotReachLeader = StallRules.CannotReachLeader(world, probe),
             FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
         };
     }

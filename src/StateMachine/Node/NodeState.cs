@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -52,6 +53,9 @@ public sealed record NodeState
     /// <summary>Whether the data could have been replaced without this agent seeing it.</summary>
     public ContinuityTracker Continuity { get; init; } = ContinuityTracker.None;
 
+    /// <summary>Whether the primary on this node serves its clients.</summary>
+    public StallTracker Stall { get; init; } = StallTracker.None;
+
     /// <summary>Whether recovery stands still over a bad record.</summary>
     public ReplayWatch Replay { get; init; } = ReplayWatch.None;
     /// <summary>Whether the upstream that refused this standby is back.</summary>
@@ -85,6 +89,8 @@ public sealed record NodeState
     {
         LastAction = ended,
         Attempts = Attempts.Observe(ended),
+        // The slots went with the data, and where their consumers were says nothing about new ones.
+        Slots = ended is { Kind: ActionKind.Rewind or ActionKind.Clone, Succeeded: true } ? SlotWatch.None : Slots,
         // A promoted server keeps the standby's settings until it is told otherwise; nothing waits for that.
         Configuration = ended is { Kind: ActionKind.Promote, Succeeded: true } ? Configuration.Again() : Configuration,
         Origin = !ended.Succeeded ? Origin : ended.Kind switch

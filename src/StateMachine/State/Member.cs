@@ -141,6 +141,10 @@ public sealed record MemberReport
     /// <summary>Whether the data has less WAL than the member is known to have had. Never set below feature level 7.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsReverted { get; init; }
+
+    /// <summary>Whether new connections from this member to the leader's PostgreSQL fail. Never set below feature level 7.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool CannotReachLeader { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

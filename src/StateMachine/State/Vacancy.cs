@@ -116,4 +116,6 @@ public enum VacancyReason
     Fenced,
     /// <summary>The holder's data has less WAL than it had before: it was restored, reverted or truncated. From feature level 7 on.</summary>
     DataReverted,
+    /// <summary>The holder's PostgreSQL ran but did not serve clients. From feature level 7 on.</summary>
+    Stalled,
 }

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -74,7 +75,7 @@ public static class SyncKeeper
         {
             // After a pledge the set stays as it is until the next renewal.
             PrimaryServer server when Leads(view) =>
-                underWay.Any(static command => command is SetSyncState) || view.State.Lease!.Pledges is not null
+                underWay.Any(static command => command is SetSyncState) || view.State.Lease!.Pledges is not null || StallRules.HoldsSynchronousSet(view)
                     ? wait
                     : OfPrimary(view, StandbyPulse.WithoutLost(view, server), names),
             StandbyServer { IsStreaming: true } when view.State.Leadership is Led && memory.Ordered is null =>

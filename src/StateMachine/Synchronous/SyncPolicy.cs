@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -120,10 +121,18 @@ public static class SyncPolicy
             return isMember || doubt < StandbyPulse.Silent ? new(member, MemberTags.Of(member.Report), isMember, PositionOf(row, settings), doubt) : null;
         }
         // Who was synchronous and is about to connect again, as after a change of the primary, is not exchanged for that.
-        return isMember && absentSince.TryGetValue(member.Name, out long since) && view.NowMs - since < Math.Min(settings.LoopWaitMs, LongestAbsenceMs)
+        return isMember && absentSince.TryGetValue(member.Name, out long since) && view.NowMs - since < AbsenceMs(view, server)
             ? new(member, MemberTags.Of(member.Report), true, default, 0)
             : null;
     }
+
+    /// <summary>When several standbys vanish together, the primary's own port is the likely cause. They get the time to probe it and to report that.</summary>
+    private static long AbsenceMs(NodeView view, PrimaryServer server) =>
+        !server.Standbys.Any(static row => row.IsStreaming) && StallRules.Target(view.State) is { } target
+        && StallRules.Witnesses(view.State).Count(static witness => witness.Report.State == PostgresState.Running) > 1
+        && view.State.Settings.PrimaryStallTimeoutMs != 0
+            ? target.IntervalMs + StallRules.SilenceMs + StallRules.LookMs
+            : Math.Min(view.State.Settings.LoopWaitMs, LongestAbsenceMs);
 
     private static SyncReason WhyNotHeard(NodeView view, PrimaryServer server, NodeName name) =>
         view.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled

@@ -126,6 +126,10 @@ internal sealed class NodeNetwork : IDisposable
     public void RefusePostgres(int node) =>
         AddPostgresRule(node, $"iifname eth0 ip saddr {Address(1)}-{Address(nodes)} tcp dport 5432 reject with tcp reset");
 
+    /// <summary>A firewall at the node stops everything that arrives at one of its ports, from clients too.</summary>
+    public void BlockPort(int node, int port, bool rejects = false) =>
+        AddPostgresRule(node, $"iifname eth0 tcp dport {port} {(rejects ? "reject with tcp reset" : "drop")}");
+
     /// <summary>Makes what a node sends slow: delayed where the kernel can, else through a narrow pipe.</summary>
     public void Slow(int node) => Shell.Run("nsenter", Inside(node, HasDelay
         ? ["/usr/sbin/tc", "qdisc", "replace", "dev", "eth0", "root", "netem", "delay", "150ms", "75ms"]

@@ -4,7 +4,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
 
-/// <summary>Settings and sessions of the user neither keep a failover from finishing nor stop commits. Each stays in place until a client has committed.</summary>
+/// <summary>Settings and sessions of the user neither keep a failover from finishing nor stop commits.</summary>
 public sealed class FinishedFailoverTests
 {
     private static readonly ClusterOptions OneStandby = new() { Witness = true };

@@ -61,7 +61,8 @@ public sealed class JoiningTests
     }
 
     [Fact]
-    public Task Node_with_the_data_of_another_cluster_does_not_become_a_voter() => TestCluster.RunAsync(ClusterOptions.Calm with { DataNodes = 1 }, async cluster =>
+    public Task Node_with_the_data_of_another_cluster_does_not_become_a_voter() =>
+        TestCluster.RunAsync(ClusterOptions.Calm with { DataNodes = 1 }, async cluster =>
     {
         TestNode stranger = cluster.AddNode("stranger", [cluster.Nodes[0].ApiUrl], joinPolicy: null);
         await PostgresByHand.ToolAsync(cluster, "initdb", "-D", stranger.DataDirectory, "-N");

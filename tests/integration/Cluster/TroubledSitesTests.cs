@@ -77,10 +77,13 @@ public sealed class TroubledSitesTests
     {
         await File.WriteAllTextAsync(gate, "");
         for (int row = 2; row <= 4; row++) await KeepAsync(old, row);
+        await Wait.UntilAsync("the failure of archive_command to be reported",
+            async () => (await old.GetAsync("/cluster")).Body.Contains("WAL is not being archived", StringComparison.Ordinal));
+        Assert.Matches(@"(?m)^patroni_raft_archiving_fails\{.*\} 1$", (await old.GetAsync("/metrics")).Body);
         var section = new JsonObject { ["standby_cluster"] = new JsonObject { ["host"] = "127.0.0.1", ["port"] = next.PostgresPort } };
         await Wait.UntilAsync("the wish to follow the other site", async () => (await first.PatchConfigAsync(section)).Status == 200);
         await Wait.UntilAsync("what the demotion waits for",
-            async () => (await old.GetAsync("/cluster")).Body.Contains("archive_command", StringComparison.Ordinal));
+            async () => (await old.GetAsync("/cluster")).Body.Contains("as soon as archive_command", StringComparison.Ordinal));
         Assert.True(await old.IsPrimaryAsync());
         await old.SqlAsync("INSERT INTO kept VALUES (5)");
         File.Delete(gate);

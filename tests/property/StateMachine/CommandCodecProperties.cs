@@ -110,7 +110,10 @@ public sealed class CommandCodecProperties
         {
             CommandEnvelope envelope = any.Envelope(TypeOf(inOrder[i]));
             if (envelope.Command is TouchMember touch)
-                envelope = envelope with { Command = touch with { Report = touch.Report with { Flushed = null, IsReverted = false } } };
+                envelope = envelope with
+                {
+                    Command = touch with { Report = touch.Report with { Flushed = null, IsReverted = false, CannotReachLeader = false } },
+                };
             Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);
         }
         Assert.Equal(40, CommandCodec.Encode(any.Envelope(typeof(ReleaseMemberSlot)))[1]);

@@ -54,7 +54,7 @@ public sealed class HungServerTests
                 TestCluster.Report("a") with
                 { State = PostgresState.Running, Role = PostgresRole.Replica, ReplicationState = "streaming", ReceiveLsn = cluster.Lease.KnownLsn.As<FlushEnd>() }));
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("a"), null, ""));
-        Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(NodeDecisions.Decide(View(cluster, For(cluster, 1))).Effects));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(View(cluster, For(cluster, 1))).Effects));
     }
 
     [Fact]

@@ -7,6 +7,7 @@ const phases = [
 const causes = {
   LeaseExpired: 'lease ran out', Switchover: 'switchover', Failover: 'failover by hand', Shutdown: 'shut down', PromotionFailed: 'promotion failed', StartFailed: 'did not start',
   DiskTrouble: 'disk trouble', StandbysDetached: 'standbys disconnected', Adopted: 'data adopted', DataReverted: 'data went back in time',
+  Stalled: 'primary stalled',
 };
 
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);

@@ -1,0 +1,72 @@
+using System.Net;
+using System.Net.Sockets;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Stalls;
+
+namespace Patroni.Raft.Postgres.Status;
+
+/// <summary>
+/// Tests whether PostgreSQL handles new connections, without a login. The probe connects, sends nothing and closes its sending side. The kernel accepts
+/// connections for a stopped postmaster too, but only a newly forked backend closes them, and it logs nothing for an empty connection (ProcessStartupPacket).
+/// </summary>
+public static class PortKnock
+{
+    /// <summary>The address at which the local server listens now. This reads the data directory.</summary>
+    public static PostgresAddress LocalAddress(PostgresSettings settings) => LocalServer.RunningAddress(settings, settings.Superuser);
+
+    /// <summary>The endpoints of an address; none if its name cannot be resolved.</summary>
+    public static async Task<EndPoint[]> ResolveAsync(PostgresAddress address, CancellationToken cancellation)
+    {
+        try
+        {
+            if (address.Host.StartsWith('/')) return [new UnixDomainSocketEndPoint($"{address.Host}/.s.PGSQL.{address.Port}")];
+            return [.. (await Dns.GetHostAddressesAsync(address.Host, cancellation)).Select(found => new IPEndPoint(found, address.Port))];
+        }
+        catch (Exception error) when (error is SocketException or ArgumentException)
+        {
+            return [];
+        }
+    }
+
+    /// <summary>One probe. A failure on this host, such as a lack of descriptors, is no evidence against the server and counts as an answer.</summary>
+    /// <param name="endpoint">Where to connect.</param>
+    /// <param name="awaitsBackend">Whether a backend must close the connection. Only for the local server: a proxy may not pass on the half-close.</param>
+    /// <param name="limit">Longest time to wait.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    public static async Task<PortAnswer> TryAsync(EndPoint endpoint, bool awaitsBackend, TimeSpan limit, CancellationToken cancellation)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        timeout.CancelAfter(limit);
+        try
+        {
+            using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Unspecified);
+            await socket.ConnectAsync(endpoint, timeout.Token);
+            socket.Shutdown(SocketShutdown.Send);
+            if (awaitsBackend) await socket.ReceiveAsync(new byte[1], timeout.Token);
+            return PortAnswer.Answered;
+        }
+        catch (OperationCanceledException)
+        {
+            return PortAnswer.Silent;
+        }
+        catch (SocketException error)
+        {
+            return error.SocketErrorCode switch
+            {
+                SocketError.ConnectionRefused or SocketError.HostUnreachable or SocketError.NetworkUnreachable or SocketError.AccessDenied =>
+                    PortAnswer.Refused,
+                // A Unix-domain socket says so when its queue of connections is full.
+                SocketError.TimedOut or SocketError.WouldBlock or SocketError.TryAgain => PortAnswer.Silent,
+                _ => PortAnswer.Answered,
+            };
+        }
+    }
+
+    /// <summary>The processor time that the postmaster has used, in clock ticks; null when it cannot be read.</summary>
+    public static long? ProcessorTicks(Postmaster postmaster) =>
+        DurableFile.TryRead($"/proc/{postmaster.Pid}/stat") is { } stat && stat[(stat.LastIndexOf(')') + 1)..].Split(' ') is { Length: > 13 } fields
+        && long.TryParse(fields[12], out long user) && long.TryParse(fields[13], out long system)
+            ? user + system
+            : null;
+}

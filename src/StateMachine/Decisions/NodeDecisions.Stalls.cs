@@ -1,0 +1,53 @@
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Decisions;
+
+/// <content>A primary that runs but does not serve its clients is replaced.</content>
+public static partial class NodeDecisions
+{
+    /// <summary>A process that hangs in the kernel can survive the fence. The lease then has to expire.</summary>
+    private static bool IsFencedForStall(NodeView view) => view.Stall.Cause != StallCause.CrashLoop && StallRules.FailsOver(view);
+
+    private static Decision? WhenStalled(NodeView view)
+    {
+        if (view.State.Leadership is not Led led || !StallRules.IsEstablished(view)) return null;
+        string reason = StallRules.Describe(view);
+        // The data and the host are sound, so the shutdown is completed and PostgreSQL is restarted in place.
+        if (view.Stall.Cause == StallCause.ShuttingDown && !StallRules.FailsOver(view))
+        {
+            return view.Server is ServerStopped || StallRules.WhyNothingIsDone(view) is not null
+                ? null
+                : Decision.Do(NodeRule.StallShutdown, $"{reason}; the agent ends its sessions and restarts it", new RequestFastShutdown());
+        }
+        if (!StallRules.FailsOver(view)) return null;
+        if (view.Server is ServerStopped) return Release(view, led.Lease, VacancyReason.Stalled, reason);
+        // A clean stop sends the last WAL to the standbys, but it would hang with any other cause.
+        return view is { Stall.Cause: StallCause.CrashLoop, Server: PrimaryServer }
+            ? Decision.Do(NodeRule.StallStop, $"{reason}; it is stopped so that a standby can take over", new RunAction(new StopAction(false)))
+            : Decision.Do(NodeRule.StallFence, $"{reason}; it is killed so that a standby can take over", new Fence());
+    }
+
+    /// <summary>Whether the primary was fenced for an operator's failover, or crashed before it. A clean stop that failed is another matter.</summary>
+    private static bool IsDownForFailover(NodeView view, HandoverRequest request) =>
+        request.Kind == HandoverKind.Failover && !FailedHere(view, ActionKind.Stop);
+
+    /// <summary>
+    /// An operator's failover must work when a clean stop cannot: the primary hangs, or its last WAL cannot reach the candidate. A candidate that follows the
+    /// archive never receives the shutdown checkpoint, so it is accepted only while it has all WAL.
+    /// </summary>
+    private static Decision? FenceForFailover(NodeView view, Led led, HandoverRequest request)
+    {
+        if (request.Kind != HandoverKind.Failover
+            || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
+        MemberReport report = view.State.Members[candidate].Report;
+        string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck ? StallRules.Describe(view)
+            : view.Server is ServerUnresponsive ? HungReason
+            : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
+            : report.ReplicationState == NodeReport.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
+                ? $"{candidate} has all WAL from the archive"
+            : null;
+        return why is null ? null : Decision.Do(NodeRule.FailoverFence, $"failing over to {candidate}: {why}, so the primary is killed", new Fence());
+    }
+}

@@ -1,0 +1,154 @@
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Stalls;
+
+/// <summary>When a primary that runs but does not serve its clients is reported, taken out of health checks, and replaced.</summary>
+public static class StallRules
+{
+    /// <summary>The feature level from which the log knows <c>primary_stall_timeout</c>, <see cref="VacancyReason.Stalled"/> and the standbys' probes.</summary>
+    public const int Level = 7;
+
+    /// <summary>A probe counts as unanswered after this time. A later answer still counts as an answer.</summary>
+    public const long SilenceMs = 1_500;
+
+    /// <summary>A sign of a stall is looked at again after this time.</summary>
+    internal const long LookMs = 500;
+
+    private const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000;
+    private const int Crashes = 5, LongestBackoff = 4;
+
+    /// <summary>The leader whose port every member probes, or null.</summary>
+    public static ProbeTarget? Target(ClusterState state) => state is { FeatureLevel: >= Level, IsStandbyCluster: false, Leadership: Led led }
+        ? new(led.Lease.Holder, led.Lease.Epoch, IntervalMs(state.Settings))
+        : null;
+
+    /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
+    internal static ProbeTarget? TargetOf(NodeView view) =>
+        view.Kind == PeerKind.Data && Target(view.State) is { } target
+        && (target.Leader == view.Self || view.Traits is { NoStream: false, ReplicateFrom: null })
+            ? target
+            : null;
+
+    /// <summary>The standbys must have reported a lost primary before the primary drops a silent synchronous standby, which takes a ttl.</summary>
+    internal static long IntervalMs(DynamicConfiguration settings) => Math.Min(settings.TtlMs / 4, LongestIntervalMs);
+
+    /// <summary>What a standby reports. A leader that is stopped or starting is not expected to answer.</summary>
+    internal static bool CannotReachLeader(NodeView view, PortProbe probe) =>
+        probe.Answer != PortAnswer.Answered && TargetOf(view) is { } target && target.Leader != view.Self && probe.Epoch == target.Epoch
+        && view.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running };
+
+    /// <summary>The members that probe the leader and still report.</summary>
+    internal static IEnumerable<Member> Witnesses(ClusterState state) => state.Members.Values.Where(member =>
+        member.Name != state.Leader && member.Presence == MemberPresence.Alive && MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null });
+
+    /// <summary>Whether there is a witness, and none can connect.</summary>
+    internal static bool IsUnreachable(ClusterState state)
+    {
+        foreach ((_, Member member) in state.Members)
+            if (member.Report.CannotReachLeader) return Witnesses(state).Any() && Witnesses(state).All(static witness => witness.Report.CannotReachLeader);
+        return false;
+    }
+
+    /// <summary>Without a quorum the reports are out of date, and no other member can be elected.</summary>
+    internal static bool HasQuorum(NodeView view, long renewedMs) =>
+        view.StateIsCurrent && view.NowMs - renewedMs <= view.State.Settings.RenewalIntervalMs + view.State.Settings.RetryTimeoutMs;
+
+    /// <summary>How many crashes within <see cref="StallTracker.CrashWindowMs"/> are a crash loop.</summary>
+    internal static int CrashLimit(NodeView view) => Crashes << Backoff(view);
+
+    /// <summary>Whether the last look at PostgreSQL is too old for a decision about a stall.</summary>
+    internal static bool NeedsLook(NodeView view, long lookedMs) =>
+        view.Stall.Cause != StallCause.None && view.Server is PrimaryServer && view.NowMs - lookedMs >= 2 * LookMs;
+
+    /// <summary>Whether the stall has lasted long enough to act on it.</summary>
+    public static bool IsEstablished(NodeView view) => view.Stall.Cause switch
+    {
+        StallCause.None => false,
+        StallCause.CrashLoop => true,
+        _ => view.Stall.StalledMs >= LimitMs(view),
+    };
+
+    /// <summary>Whether a clean stop would hang.</summary>
+    internal static bool Hangs(NodeView view) => view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck, StalledMs: >= ReportAfterMs };
+
+    /// <summary>Whether a shutdown still has time. After the timeout it becomes a fast shutdown, which gets the same time again.</summary>
+    internal static bool AwaitsShutdown(NodeView view, StallTracker stall) => stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(view);
+
+    /// <summary>Whether the leader gives up its leadership now.</summary>
+    public static bool FailsOver(NodeView view) => IsEstablished(view) && !AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
+
+    /// <summary>
+    /// Whether health checks fail. A primary that its standbys cannot reach, or that runs between crashes, may still serve clients, so it is offered until it
+    /// is replaced.
+    /// </summary>
+    public static bool IsDown(NodeView view) => view.Stall.Cause switch
+    {
+        StallCause.None => false,
+        StallCause.ShuttingDown => true,
+        StallCause.Unreachable or StallCause.CrashLoop => FailsOver(view),
+        _ => view.Stall.StalledMs >= TimeoutMs(view.State.Settings),
+    };
+
+    /// <summary>Whether the synchronous set stays as it is. Without its synchronous standbys, a primary that nobody reaches could not be replaced.</summary>
+    internal static bool HoldsSynchronousSet(NodeView view) =>
+        view.Stall is { Cause: not StallCause.None, ServesClients: false } && IsUnreachable(view.State) && WhyItStays(view) is null;
+
+    /// <summary>The cause in words.</summary>
+    internal static string Describe(NodeView view) => view.Stall.Cause switch
+    {
+        StallCause.NotAccepting => $"PostgreSQL on {view.Self} does not answer new connections",
+        StallCause.ShuttingDown => $"PostgreSQL on {view.Self} is shutting down and refuses new connections",
+        StallCause.WalStuck => $"commits on {view.Self} are waiting for WAL that is not being flushed",
+        StallCause.Unreachable => $"no standby can connect to PostgreSQL on {view.Self}",
+        _ => $"PostgreSQL on {view.Self} crashed {CrashLimit(view)} times within {StallTracker.CrashWindowMs / 1000} s",
+    };
+
+    /// <summary>The member's status: the cause and the next step. Null while there is nothing to report.</summary>
+    public static string? Note(NodeView view)
+    {
+        StallTracker stall = view.Stall;
+        if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
+        if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
+        string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
+        string check = stall.Cause == StallCause.Unreachable ? "check the network and the firewall" : "check its log and its processes";
+        string next = AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && WhyNothingIsDone(view) is not null)
+            ? WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
+            : (WhyItStays(view) ?? (stall is { Cause: StallCause.Unreachable, ServesClients: true } ? "it still serves clients" : null)) is { } why
+                ? $"it stays primary because {why}: {check}"
+                : $"a standby takes over {after}";
+        return $"{Describe(view)}; {next}";
+    }
+
+    /// <summary>Why the operator has to act, or null.</summary>
+    internal static string? WhyNothingIsDone(NodeView view) =>
+        view.State.Settings.Pause ? "the cluster is paused" : view.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
+
+    private static string? WhyItStays(NodeView view)
+    {
+        if (WhyNothingIsDone(view) is { } idle) return idle;
+        if (view.State.Leadership is not Led led || !HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
+        if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return "no standby can be elected";
+        Lsn needed = view.Stall.Cause == StallCause.Unreachable ? view.Stall.CommitLsn : default;
+        return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
+    }
+
+    private static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings) << Backoff(view);
+
+    /// <summary>With 0 nothing is replaced, but health checks still fail after the default time.</summary>
+    private static long TimeoutMs(DynamicConfiguration settings) =>
+        settings.PrimaryStallTimeoutMs is > 0 and var configured ? configured : Math.Max(settings.TtlMs, ShortestDefaultMs);
+
+    /// <summary>
+    /// A load or a query that stalls one primary will stall the next. From the third such failover within ten minutes on, each needs twice the evidence.
+    /// </summary>
+    private static int Backoff(NodeView view)
+    {
+        int recent = view.State.Events.Count(record =>
+            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs);
+        return Math.Clamp(recent - 1, 0, LongestBackoff);
+    }
+}

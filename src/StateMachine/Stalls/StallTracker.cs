@@ -1,0 +1,138 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Stalls;
+
+/// <summary>Why a primary that runs may not be serving its clients.</summary>
+public enum StallCause
+{
+    /// <summary>There is no sign of a stall.</summary>
+    None,
+    /// <summary>The postmaster does not answer new connections from its own host.</summary>
+    NotAccepting,
+    /// <summary>A shutdown that the agent did not order is waiting for sessions to end.</summary>
+    ShuttingDown,
+    /// <summary>Clients wait for WAL, and the flush position stands still.</summary>
+    WalStuck,
+    /// <summary>No standby can open a connection to the primary.</summary>
+    Unreachable,
+    /// <summary>PostgreSQL crashes again and again.</summary>
+    CrashLoop,
+}
+
+/// <summary>What the leader has seen of its own PostgreSQL's service, and for how long. <see cref="StallRules"/> says what follows from it.</summary>
+public sealed record StallTracker
+{
+    /// <summary>The period in which crashes are counted.</summary>
+    internal const long CrashWindowMs = 60_000;
+
+    /// <summary>Between two turns further apart, this machine may have stood still.</summary>
+    private const long LongestGapMs = 2_000;
+
+    /// <summary>Nothing has been seen.</summary>
+    public static StallTracker None { get; } = new();
+
+    /// <summary>The present sign of a stall.</summary>
+    public StallCause Cause { get; private init; }
+
+    /// <summary>For how long there has been such a sign without a break.</summary>
+    public long StalledMs { get; private init; }
+
+    /// <summary>Whether clients were served since the standbys lost contact.</summary>
+    public bool ServesClients { get; private init; }
+
+    /// <summary>The flush position after the last commit since the standbys lost contact. A failover needs a standby that has it.</summary>
+    internal Lsn CommitLsn { get; private init; }
+
+    private Epoch Epoch { get; init; }
+    private long SeenMs { get; init; }
+    private Lsn FlushLsn { get; init; }
+    private long LookedMs { get; init; }
+    private bool IsWalStuck { get; init; }
+    private long? UnreachableSinceMs { get; init; }
+    private PrimaryActivity? Baseline { get; init; }
+    private int Run { get; init; }
+    private ImmutableList<long> CrashesMs { get; init; } = [];
+
+    /// <summary>Takes note of one turn.</summary>
+    /// <param name="world">The look at the world.</param>
+    /// <param name="probe">The latest probe of the leader's port.</param>
+    /// <param name="lookedMs">When the look at PostgreSQL began.</param>
+    /// <param name="renewedMs">When this node applied the last renewal of the lease.</param>
+    internal StallTracker Observe(NodeView world, PortProbe probe, long lookedMs, long renewedMs)
+    {
+        if (StallRules.Target(world.State) is not { } target || target.Leader != world.Self) return None;
+        // A stop or a restart that the agent ordered has limits of its own, and is no crash.
+        if (world.RunningAction is ActionKind.Stop or ActionKind.Restart && Cause != StallCause.CrashLoop) return None;
+        StallTracker known = Epoch == target.Epoch ? this : None with { Epoch = target.Epoch };
+        if (world.RunningAction is null && world.IsOutdated) return known;
+        if (world.RunningAction is null && world.Server is ServerStopped or ServerRemnants)
+        {
+            // After the fence, the cause is needed for the release.
+            bool isOver = known.Cause != StallCause.None && (StallRules.AwaitsShutdown(world, known) || world.State.Settings.Pause);
+            return isOver ? known with { Cause = StallCause.None, StalledMs = 0 } : known;
+        }
+
+        if (lookedMs > known.LookedMs) known = known.Looked(world, lookedMs);
+        bool isUnreachable = StallRules.HasQuorum(world, renewedMs) && StallRules.IsUnreachable(world.State);
+        known = isUnreachable ? known.WatchClients(world, lookedMs) : known.Reached();
+        bool isSilent = probe.Epoch == target.Epoch && probe.Answer == PortAnswer.Silent;
+        StallCause cause = world.Server switch
+        {
+            _ when known.CrashesMs.Count > 0 && known.CrashesMs.Count >= StallRules.CrashLimit(world) => StallCause.CrashLoop,
+            not (PrimaryServer or ServerUnresponsive or ServerRefusing or ServerStarting { IsStopping: true }) => StallCause.None,
+            _ when isSilent => StallCause.NotAccepting,
+            PrimaryServer { IsShuttingDown: true } or ServerStarting => StallCause.ShuttingDown,
+            _ when known.IsWalStuck => StallCause.WalStuck,
+            // A postmaster that is too busy to answer its own host says nothing about the network.
+            _ when isUnreachable && !probe.IsBusy => StallCause.Unreachable,
+            _ => StallCause.None,
+        };
+        if (cause == StallCause.None && known.Cause == StallCause.None) return known;
+        bool goesOn = cause != StallCause.None && known.Cause != StallCause.None;
+        return known with
+        {
+            Cause = cause,
+            StalledMs = goesOn ? known.StalledMs + Math.Min(world.NowMs - known.SeenMs, LongestGapMs) : 0,
+            SeenMs = world.NowMs,
+        };
+    }
+
+    private StallTracker Looked(NodeView world, long lookedMs)
+    {
+        ImmutableList<long> crashes = CrashesMs.IsEmpty ? CrashesMs : CrashesMs.RemoveAll(atMs => lookedMs - atMs > CrashWindowMs);
+        if (world.Server is not PrimaryServer { Activity: { } now }) return this with { LookedMs = lookedMs, IsWalStuck = false, CrashesMs = crashes };
+        // In pause the operator restarts PostgreSQL by hand.
+        bool hasCrashed = Run != 0 && now.Run != 0 && now.Run != Run && !world.State.Settings.Pause;
+        return this with
+        {
+            LookedMs = lookedMs,
+            FlushLsn = now.FlushLsn,
+            IsWalStuck = now.WaitsForWal && now.FlushLsn == FlushLsn,
+            Run = now.Run,
+            CrashesMs = hasCrashed ? crashes.Add(lookedMs) : crashes,
+        };
+    }
+
+    private StallTracker Reached() =>
+        UnreachableSinceMs is null ? this : this with { UnreachableSinceMs = null, Baseline = null, ServesClients = false, CommitLsn = default };
+
+    /// <summary>A client that is served while no standby can connect shows that only the replication network is broken.</summary>
+    private StallTracker WatchClients(NodeView world, long lookedMs)
+    {
+        if (UnreachableSinceMs is not { } since) return this with { UnreachableSinceMs = world.NowMs };
+        if (lookedMs < since || world.Server is not PrimaryServer { Activity: { } now }) return this;
+        if (Baseline is not { } before) return this with { Baseline = now };
+        bool commits = now.HasCommitsSince(before);
+        if (!commits && now.RemoteStatementUs <= before.RemoteStatementUs) return this;
+        return this with
+        {
+            Baseline = commits ? now : before with { RemoteStatementUs = now.RemoteStatementUs },
+            ServesClients = true,
+            CommitLsn = commits ? now.FlushLsn : CommitLsn,
+            StalledMs = Cause == StallCause.Unreachable ? 0 : StalledMs,
+        };
+    }
+}

@@ -1,0 +1,71 @@
+using Patroni.Raft.ChaosTests.Checking;
+using Patroni.Raft.ChaosTests.Clients;
+using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.ChaosTests.Network;
+using Xunit;
+
+namespace Patroni.Raft.ChaosTests;
+
+/// <summary>A firewall blocks one port of one node, and stays in place until the clients commit again. It joins the collection to keep the load low.</summary>
+[Collection(nameof(FaultCluster))]
+public sealed class BlockedPortTests
+{
+    private const int PostgresPort = 5432;
+    private static readonly ChaosOptions Options = new() { Dynamic = """{"primary_stall_timeout": 5}""" };
+
+    [Fact]
+    public Task Synchronous_primary_that_nobody_reaches_is_replaced_and_loses_nothing() => RunAsync(Options with { SynchronousMode = "on" }, async cluster =>
+    {
+        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        foreach (bool rejects in new[] { false, true })
+        {
+            ChaosNode old = await cluster.PrimaryAsync();
+            await Wait.UntilAsync("a synchronous standby", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).Length > 0);
+            cluster.Network.BlockPort(old.Number, PostgresPort, rejects);
+            await cluster.OtherPrimaryAsync(old);
+            await workload.MoreAsync(20);
+            cluster.Network.Heal();
+            await cluster.WholeAsync();
+        }
+        Assert.Empty(Checker.Judge(await workload.EndAsync()).Anomalies);
+    });
+
+    [Fact]
+    public Task Asynchronous_primary_stays_while_clients_commit_and_a_blocked_Raft_leader_takes_proposals() =>
+        RunAsync(Options with { Synchronous = false }, async cluster =>
+    {
+        ChaosNode raftLeader = await cluster.RaftLeaderAsync();
+        if (await cluster.PrimaryAsync() == raftLeader)
+        {
+            Assert.Equal(200, (await raftLeader.AskForSwitchoverAsync(null, Wait.Seconds)).Status);
+            await cluster.WholeAsync();
+        }
+        ChaosNode primary = await cluster.PrimaryAsync();
+        string epoch = await primary.EpochAsync();
+        await using Workload workload = await Workload.StartAsync(cluster, 1);
+
+        cluster.Network.RefusePostgres(primary.Number);
+        await Wait.UntilAsync("the primary to report it", async () => (await cluster.NoteOfAsync(primary))?.Contains("it stays primary") == true);
+        cluster.Network.BlockPort(raftLeader.Number, NodeNetwork.RaftPort);
+        // Each renewal is a proposal. Together they outlast the lease and primary_stall_timeout.
+        HashSet<string?> renewals = [];
+        await Wait.UntilAsync("eight renewals of the lease", async () =>
+        {
+            renewals.Add((await raftLeader.GetAsync("/state")).Json?["lifecycle"]?["lease"]?["last_renewal_index"]?.ToString());
+            return renewals.Count > 8;
+        });
+        await workload.MoreAsync(20);
+        Assert.Equal(epoch, await primary.EpochAsync());
+        Assert.True(await primary.IsPrimaryAsync());
+    });
+
+    private static async Task RunAsync(ChaosOptions options, Func<ChaosCluster, Task> scenario)
+    {
+        await using var cluster = new ChaosCluster(options);
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            await scenario(cluster);
+        });
+    }
+}

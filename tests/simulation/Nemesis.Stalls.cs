@@ -1,0 +1,73 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Simulation;
+
+/// <summary>What is wrong with a primary in <see cref="Plot.Stalls"/>.</summary>
+internal enum StallFault
+{
+    None,
+    AllStopped,
+    PostmasterStopped,
+    SmartShutdown,
+    WalStuck,
+    /// <summary>Neither clients nor standbys reach the port.</summary>
+    PortBlocked,
+    /// <summary>The postmaster dies a second after every start.</summary>
+    CrashLoop,
+    /// <summary>Clients reach the port, and standbys do not.</summary>
+    StandbysBlocked,
+    /// <summary>Connections and flushes are slow, but they complete.</summary>
+    Overload,
+}
+
+/// <summary>The acts of <see cref="Plot.Stalls"/>. A fault stays in place, and a client that opens new connections is the judge.</summary>
+internal sealed partial class Nemesis
+{
+    /// <summary>The bound of docs/stalls.md at a ttl of 10 s.</summary>
+    private const int ServedWithinMs = 25_000;
+
+    private static readonly StallFault[] StallFaults = [.. Enum.GetValues<StallFault>().Skip(1)];
+    private int stalls;
+
+    private void StallPrimary()
+    {
+        // From the third stall on the product waits longer on purpose.
+        if (stalls == 2) return;
+        bool isReady = Primary is not null && world.Oracle.IsWhole() && (!world.Options.Synchronous || world.Log.State.Sync.Standbys.Length > 0);
+        if (!isReady)
+        {
+            world.After(500, Next);
+            return;
+        }
+        SimNode primary = Primary!;
+        StallFault fault = world.Rng.Pick(StallFaults);
+        Epoch epoch = world.Log.State.Lease!.Epoch;
+        stalls++;
+        Say($"{fault} on {primary.Name}, until further notice");
+        primary.Pg.Stall = fault;
+        primary.Wake();
+        if (fault == StallFault.CrashLoop) CrashAgain(primary);
+        world.After(ServedWithinMs, () =>
+        {
+            if (over) return;
+            // With synchronous standbys out of reach, commits wait, and a failover loses nothing.
+            bool isHarmless = fault == StallFault.Overload || (fault == StallFault.StandbysBlocked && !world.Options.Synchronous);
+            if (isHarmless && world.Log.State.Lease?.Epoch != epoch) throw new InvariantViolation("calm", $"{fault} on {primary.Name} caused a failover");
+            if (!world.Nodes.Exists(ServesNewClient))
+                throw new InvariantViolation("live", $"no new client can commit {ServedWithinMs} ms after {fault} on {primary.Name}");
+            primary.Pg.Stall = StallFault.None;
+            world.After(world.Rng.Between(500, 3000), Next);
+        });
+    }
+
+    private void CrashAgain(SimNode node)
+    {
+        if (node.Pg.Stall != StallFault.CrashLoop) return;
+        if (node.Pg.State == Processes.Primary && world.Now - node.Pg.SinceMs >= 1000) node.Pg.KillPostmaster(leavesOrphans: false);
+        world.After(100, () => CrashAgain(node));
+    }
+
+    private bool ServesNewClient(SimNode node) =>
+        node is { AnswersAsPrimary: true, Pg.Stall: StallFault.None or StallFault.Overload or StallFault.StandbysBlocked }
+        && node.Pg.Sync.Released([.. world.Nodes.Where(node.Pg.Serves).Select(static standby => (standby.Name, standby.Pg.Wal.Length))]) > 0;
+}

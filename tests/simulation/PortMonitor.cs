@@ -1,0 +1,59 @@
+using Patroni.Raft.StateMachine.Stalls;
+
+namespace Patroni.Raft.Simulation;
+
+/// <summary>New connections to the leader's PostgreSQL. It draws no random numbers, so it changes a world only by its results.</summary>
+internal sealed class PortMonitor(World world, SimNode node)
+{
+    private ProbeTarget? target;
+    private bool isRunning;
+
+    public PortProbe Latest { get; private set; } = PortProbe.None;
+
+    /// <summary>The agent starts.</summary>
+    public void Forget() => (target, isRunning, Latest) = (null, false, PortProbe.None);
+
+    public void Watch(ProbeTarget? wanted)
+    {
+        target = world.Breaks(Mutation.PortNotProbed) ? null : wanted;
+        if (isRunning || target is null) return;
+        isRunning = true;
+        Probe();
+    }
+
+    private void Probe()
+    {
+        if (target is not { } now)
+        {
+            (isRunning, Latest) = (false, PortProbe.None);
+            return;
+        }
+        PortAnswer first = AnswerOf(world.NodeOf(now.Leader)!);
+        Later(first == PortAnswer.Silent ? StallRules.SilenceMs : 1, () =>
+        {
+            PortAnswer answer = first == PortAnswer.Silent ? AnswerOf(world.NodeOf(now.Leader)!) : first;
+            if (answer != Latest.Answer) node.Wake();
+            Latest = new(now.Epoch, answer);
+            Later(answer == PortAnswer.Answered ? now.IntervalMs : 500, Probe);
+        });
+    }
+
+    private PortAnswer AnswerOf(SimNode leader) =>
+        leader != node && (!world.CanReach(node, leader) || leader.Pg.IsWalledOff) ? PortAnswer.Silent
+        : leader.Pg.State is Processes.None or Processes.Orphans ? PortAnswer.Refused
+        // The kernel accepts the connection of a standby, which asks no more than that.
+        : leader != node ? PortAnswer.Answered
+        : leader.Pg.IsHung || leader.Pg.Stall == StallFault.PostmasterStopped ? PortAnswer.Silent
+        // An overloaded server answers now and then.
+        : leader.Pg.Stall == StallFault.Overload && world.Now % 8000 > 2500 ? PortAnswer.Silent
+        : PortAnswer.Answered;
+
+    private void Later(long delayMs, Action action)
+    {
+        int life = node.Life;
+        world.After(delayMs, () => node.WhenAwake(() =>
+        {
+            if (node.AgentUp && node.Life == life) action();
+        }));
+    }
+}

@@ -1,0 +1,172 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>When a primary that runs is taken for stalled, and what follows.</summary>
+public sealed class StallTests
+{
+    private static readonly NodeName A = new("a");
+    private static readonly PresentData Data = new(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(900));
+    private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
+    private StallTracker tracker = StallTracker.None;
+    private long nowMs = 100_000;
+
+    private static PrimaryServer Primary(PrimaryActivity? activity = null) => new(new(1), new(1000), new(1), new(900), []) { Activity = activity };
+
+    private static PrimaryActivity Idle => new() { FlushLsn = new(1000), CompletedXid = 700, Sessions = 5, Run = 1 };
+
+    /// <summary>Takes a turn every second, and returns the last view.</summary>
+    private NodeView Run(int seconds, Func<int, ServerView> server, PortAnswer answer = PortAnswer.Answered, bool isBusy = false, long stepMs = 1000)
+    {
+        NodeView? view = null;
+        for (int i = 0; i < seconds; i++)
+        {
+            nowMs += stepMs;
+            view = TestCluster.Holding(cluster.View(A, server(i), Data) with { NowMs = nowMs, UnixNowMs = cluster.NowMs, LeaseAtMs = nowMs });
+            tracker = tracker.Observe(view, new(cluster.Lease.Epoch, answer) { IsBusy = isBusy }, nowMs, nowMs);
+        }
+        return view! with { Stall = tracker };
+    }
+
+    private void CannotReach(params string[] names)
+    {
+        foreach (string name in names)
+            cluster.Accept(new TouchMember(new(name), cluster.State.Members[new(name)].Report with { CannotReachLeader = true, ReceiveLsn = new(1000) }));
+    }
+
+    [Fact]
+    public void Silent_primary_is_reported_then_fenced_then_released()
+    {
+        NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent);
+        Assert.Equal((true, false, false), (StallRules.Note(view) is not null, StallRules.IsDown(view), StallRules.FailsOver(view)));
+
+        view = Run(11, static _ => Primary(), PortAnswer.Silent);
+        Assert.True(StallRules.IsDown(view));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
+        Assert.False(RoutineProposals.Renews(view));
+
+        view = Run(1, static _ => new ServerStopped(), PortAnswer.Refused);
+        Assert.Equal(VacancyReason.Stalled, Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command.Reason);
+    }
+
+    [Theory]
+    [InlineData("""{"primary_stall_timeout":0}""")]
+    [InlineData("""{"pause":true}""")]
+    [InlineData("""{"maximum_lag_on_failover":0}""")]
+    public void Primary_that_cannot_be_replaced_fails_health_checks_and_keeps_running(string patch)
+    {
+        cluster.Accept(new PatchConfig(patch, 0));
+        NodeView view = Run(60, static _ => Primary(), PortAnswer.Silent);
+        Assert.Equal((true, false), (StallRules.IsDown(view), StallRules.FailsOver(view)));
+        Assert.DoesNotContain(NodeDecisions.Decide(view).Effects, static effect => effect is Fence);
+    }
+
+    [Fact]
+    public void Shutdown_is_made_fast_and_then_fenced_if_that_hangs_too()
+    {
+        NodeView view = Run(16, static _ => Primary() with { IsShuttingDown = true });
+        Assert.IsType<RequestFastShutdown>(Assert.Single(NodeDecisions.Decide(view).Effects));
+        view = Run(15, static _ => new ServerStarting(100_000) { IsStopping = true });
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
+        Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(Run(1, static _ => new ServerStopped())).Effects));
+    }
+
+    [Fact]
+    public void Agent_that_ends_does_not_wait_for_the_clean_stop_of_a_hung_primary()
+    {
+        NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent) with { ShutdownRequested = true };
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
+    }
+
+    [Fact]
+    public void One_answer_starts_the_time_again_and_a_frozen_host_counts_for_little()
+    {
+        Run(14, static _ => Primary(), PortAnswer.Silent);
+        Run(1, static _ => Primary());
+        Assert.False(StallRules.IsEstablished(Run(3, static _ => Primary(), PortAnswer.Silent, stepMs: 60_000)));
+    }
+
+    [Fact]
+    public void Long_crash_recovery_and_slow_flushes_are_no_stall()
+    {
+        Assert.Equal(StallCause.None, Run(60, static _ => new ServerStarting(0), PortAnswer.Silent).Stall.Cause);
+        Assert.False(StallRules.IsEstablished(Run(60, static i => Primary(Idle with { WaitsForWal = true, FlushLsn = new(1000 + (ulong)(i / 10)) }))));
+        Assert.True(StallRules.FailsOver(Run(17, static _ => Primary(Idle with { WaitsForWal = true }))));
+    }
+
+    [Fact]
+    public void Primary_is_unreachable_only_when_every_standby_says_so_and_it_is_not_busy()
+    {
+        CannotReach("b");
+        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle)).Stall.Cause);
+        CannotReach("c");
+        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle), isBusy: true).Stall.Cause);
+        // Autovacuum takes a transaction ID, but it is no client.
+        Assert.True(StallRules.FailsOver(Run(16, static i => Primary(Idle with { CompletedXid = 700 + i }))));
+    }
+
+    [Fact]
+    public void One_commit_that_no_standby_has_keeps_an_unreachable_primary()
+    {
+        CannotReach("b", "c");
+        NodeView view = Run(120, static i => Primary(i < 10 ? Idle : Idle with { CompletedXid = 701, Sessions = 6, FlushLsn = new(1100) }));
+        Assert.Equal((false, false), (StallRules.FailsOver(view), StallRules.IsDown(view)));
+        Assert.NotNull(StallRules.Note(view));
+    }
+
+    [Fact]
+    public void Remote_readers_keep_a_primary_that_standbys_cannot_reach()
+    {
+        CannotReach("b", "c");
+        Assert.False(StallRules.FailsOver(Run(120, static i => Primary(Idle with { RemoteStatementUs = i / 10 }))));
+    }
+
+    [Fact]
+    public void Five_crashes_within_a_minute_are_a_loop_and_rare_ones_are_not()
+    {
+        Assert.Equal(StallCause.None, Run(200, static i => Primary(Idle with { Run = 1 + (i / 20) })).Stall.Cause);
+        NodeView view = Run(10, static i => Primary(Idle with { Run = 100 + (i / 2) }));
+        Assert.Equal("stall.stop", NodeDecisions.Decide(view).Rule);
+    }
+
+    [Fact]
+    public void Third_stall_within_ten_minutes_needs_twice_the_time()
+    {
+        var opened = new Patroni.Raft.StateMachine.Events.VacancyOpened(default, VacancyReason.Stalled, Patroni.Raft.StateMachine.Reasons.Grounds.None, A,
+            default, default, default, null);
+        NodeView view = Run(20, static _ => Primary(), PortAnswer.Silent);
+        NodeView After(int failovers, long agoMs) => view with
+        {
+            State = view.State with
+            {
+                Events = [.. Enumerable.Repeat(view.State.Events[^1] with { Event = opened, UnixMs = view.UnixNowMs - agoMs }, failovers)],
+            },
+        };
+        Assert.Equal([true, false, true], new[] { After(1, 0), After(2, 0), After(2, 601_000) }.Select(StallRules.FailsOver));
+    }
+
+    [Theory]
+    [InlineData(true, "failover.fence")]
+    [InlineData(false, "switchover.no-candidate")]
+    public void Operator_fails_over_to_a_standby_that_does_not_stream_only_if_it_cannot_connect(bool cannotConnect, string rule)
+    {
+        if (cannotConnect) CannotReach("b");
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null));
+        cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, A, new(900)));
+        Assert.Equal(rule, NodeDecisions.Decide(Run(1, static _ => Primary())).Rule);
+    }
+
+    [Fact]
+    public void Setting_is_refused_below_its_feature_level_as_earlier_versions_refuse_it()
+    {
+        const string json = """{"primary_stall_timeout":20}""";
+        Assert.Equal(ConfigurationProblemKind.UnknownKey, Assert.Single(DynamicConfiguration.Validate(json, StallRules.Level - 1)).Kind);
+        Assert.Empty(DynamicConfiguration.Validate(json));
+    }
+}
