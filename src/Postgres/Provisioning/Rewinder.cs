@@ -71,7 +71,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     {
         DirectoryState state = await DataDirectory.InspectAsync(settings, cancellation);
         if (state is DirectoryState.HalfDone { Work: { Kind: DirectoryWorkKind.Rewind, HasEnded: true } ended })
-            return Finish(ended.Source, "pg_rewind ended before the agent did", ended.Mark);
+            return await FinishAsync(ended.Source, "pg_rewind ended before the agent did", ended.Mark);
         if (state is DirectoryState.HalfDone { MustBeCloned: { } gone }) return new RewindResult.Impossible($"{gone}; it must be cloned");
         DirectoryWork? unfinished = state is DirectoryState.HalfDone { Work.Kind: DirectoryWorkKind.Rewind } half ? half.Work : null;
         bool again = unfinished is not null;
@@ -189,14 +189,29 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         if (DurableFile.LengthOf(LogFile) > MaximumLogBytes) DurableFile.Write(LogFile, "");
         await File.AppendAllTextAsync(LogFile, result.Output, CancellationToken.None);
         if (!result.IsSuccess) return Fail(error);
-        return Finish(leader.ToString(), why, mark);
+        return await FinishAsync(leader.ToString(), why, mark);
     }
 
-    private RewindResult.Done Finish(string leader, string why, FollowMark? mark)
+    private async Task<RewindResult> FinishAsync(string leader, string why, FollowMark? mark)
     {
+        // pg_rewind keeps the segments that it read, also of a timeline above its source's. A later promotion takes that number again, and recovery would then
+        // read the abandoned WAL. The control file names the source's timeline only if pg_rewind had work to do, and so wrote backup_label.
+        if (DataDirectory.WasNeverStarted(settings.DataDir)
+            && (await DataDirectory.ReadControlDataAsync(settings)).Control is { MinRecoveryEndTimeline: { IsKnown: true } source }) RemoveWalAbove(source);
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
         LogDone(settings.DataDir, leader);
         return new RewindResult.Done(why, incarnation);
+    }
+
+    private void RemoveWalAbove(TimelineId timeline)
+    {
+        string wal = Path.Combine(settings.DataDir, "pg_wal"), status = Path.Combine(wal, "archive_status");
+        foreach (string file in Directory.GetFiles(wal).Concat(Directory.Exists(status) ? Directory.GetFiles(status) : []))
+        {
+            string name = Path.GetFileName(file);
+            if (name.Split('.')[0] is { Length: 24 } segment && segment.All(char.IsAsciiHexDigitUpper) && Convert.ToUInt32(name[..8], 16) > timeline.Value)
+                File.Delete(file);
+        }
     }
 
     /// <summary>Whether the server has a <c>restore_command</c>, also one among its parameters or in people's own file.</summary>

@@ -260,11 +260,12 @@ public static partial class NodeDecisions
 
     /// <summary>
     /// Why WAL that is here is not in the history of the standby leader, or null when it is, as far as the log can tell. A timeline above the leader's came
-    /// the same way as the leader's will.
+    /// the same way as the leader's will, unless the leader was on it and has been rewound since.
     /// </summary>
     private static string? WhyLeftBehind(ClusterState state, TimelineId timeline, Lsn reached, bool mayEndThere)
     {
         TimelineId latest = state.LatestPromotion!.Timeline;
+        if (timeline > latest && WasGivenUp(state, timeline)) return $"the standby leader was rewound from timeline {timeline} to {latest}";
         if (timeline >= latest) return null;
         if (WhereLeft(state, timeline) is { } fork)
             return (mayEndThere ? reached > fork : reached >= fork) ? $"timeline {timeline} was left at {fork} and its WAL goes on to {reached}" : null;
@@ -273,6 +274,11 @@ public static partial class NodeDecisions
             ? $"timeline {timeline} is not in the history of the remote primary's timeline {latest}"
             : null;
     }
+
+    /// <summary>Whether the standby leader was on a timeline under its present lease, and now streams an earlier one, as after a promotion for a drill.</summary>
+    private static bool WasGivenUp(ClusterState state, TimelineId timeline) =>
+        state.LatestPromotion is { } latest && state.Lineage.Any(earlier => earlier.Epoch == latest.Epoch && earlier.Timeline == timeline)
+        && state.Members.GetValueOrDefault(latest.Node)?.Report is { ReplicationState: "streaming" } leader && leader.Timeline == latest.Timeline;
 
     /// <summary>pg_rewind wants a primary for its source, and the only one is outside of the cluster. Whatever comes of it, no data are removed.</summary>
     private static Decision RewindToRemote(NodeView view, string reason)
