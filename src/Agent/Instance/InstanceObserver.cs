@@ -20,7 +20,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
 {
     private static readonly TimeSpan UnseenPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StatusLimit = TimeSpan.FromSeconds(2);
-    private const long BlindMs = 5_000;
+    private const long BlindMs = 5_000, PidFileMs = 1_000;
     private const long RefusedIntervalMs = 1000;
     private readonly SemaphoreSlim wake = new(0, 1);
     private readonly DirectoryObserver directory = new(instance, self, owner);
@@ -33,6 +33,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private (Postmaster Postmaster, StatusReader Reader, ServerRefusing View, long AtMs)? refused;
     private TimelineBeginning? beginning;
     private Task? watchedExit;
+    private bool wasStopped;
 
     /// <summary>The WAL that rewinds and re-clones have saved.</summary>
     public DiscardedWalKeeper Discarded { get; } = new(instance);
@@ -144,8 +145,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 await Task.Delay(UnseenPause, cancellation);
                 proof = instance.Controller.VerifyStopped(out left);
             }
-            // An operator may have started PostgreSQL during this look. Its processes must not be fenced as remnants.
-            if (!left.All.IsEmpty && instance.Controller.Adopt() is not null)
+            bool isNew = wasStopped && !left.All.IsEmpty && !IsActionRunning();
+            wasStopped = proof is not null;
+            if (isNew && await AwaitPostmasterAsync(cancellation))
             {
                 directory.ForgetData();
                 return await LookAsync(actionNumber, cancellation);
@@ -155,6 +157,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             return new(actionNumber, began, directory.Data!, WithoutPostmaster(proof, left), null, directory.Control, null);
         }
 
+        wasStopped = false;
         WatchExit(postmaster);
         // Every attempt leaves a line in PostgreSQL's log.
         if (refused is { } last && last.Postmaster == postmaster && ReferenceEquals(last.Reader, instance.Reader) && began - last.AtMs < RefusedIntervalMs)
@@ -172,6 +175,14 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         return await WhyRefusedAsync(postmaster, result, cancellation) is { } refusing
             ? Refused(actionNumber, began, refusing)
             : NotAnswering(actionNumber, began, postmaster, result);
+    }
+
+    /// <summary>A postmaster that an operator starts is in the data directory before it has written postmaster.pid. It must not be fenced as a remnant.</summary>
+    private async Task<bool> AwaitPostmasterAsync(CancellationToken cancellation)
+    {
+        for (long began = BootClock.NowMs; instance.Controller.Adopt() is null; await Task.Delay(UnseenPause, cancellation))
+            if (BootClock.NowMs - began >= PidFileMs) return false;
+        return true;
     }
 
     /// <summary>

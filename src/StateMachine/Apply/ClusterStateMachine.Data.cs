@@ -13,11 +13,15 @@ public static partial class ClusterStateMachine
     private const int PendingPromotionCapacity = 100;
 
     /// <summary>The member's high-water mark after a report.</summary>
-    private static HighWaterMark? HighWaterAfter(ClusterState state, HighWaterMark? mark, MemberReport report)
+    private static HighWaterMark? HighWaterAfter(ClusterState state, Member? before, MemberReport report)
     {
+        HighWaterMark? mark = before?.HighWater;
         // The agent is filling an empty directory, so the data that the mark describes is gone. A copy that a no_leader method restores is judged by its lag.
         if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
         if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
+        // Data that was known to be reverted runs as a primary. It may have passed its mark before the agent looked.
+        if (report.Role == PostgresRole.Primary && before?.Report is { IsReverted: true } last && last.Incarnation == report.Incarnation
+            && flushed.Timeline == mark?.Position.Timeline) return mark with { IsOverwritten = true, Incarnation = report.Incarnation };
         if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
         // A lower position alone proves nothing, because a delayed report can be applied after a newer one. The agent has to confirm the revert.
         if (report.Role == PostgresRole.Primary)
@@ -45,7 +49,12 @@ public static partial class ClusterStateMachine
     private static void NoteWinner(ApplyContext context, Stand winner)
     {
         WalPosition end = new(winner.Timeline, winner.EndOfWal);
-        ChangeMember(context, winner.Node, member => member with { HighWater = new(end, winner.Incarnation), PromotedByHand = null });
+        ChangeMember(context, winner.Node, member => member with
+        {
+            HighWater = new(end, winner.Incarnation),
+            PromotedByHand = null,
+            Report = member.Report with { IsReverted = false },
+        });
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(winner.Node, end));
     }
 

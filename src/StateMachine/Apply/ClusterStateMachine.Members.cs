@@ -26,7 +26,7 @@ public static partial class ClusterStateMachine
                 ProxyUrl = before?.ProxyUrl,
                 Maintenance = before?.Maintenance,
                 Fence = before?.Fence,
-                HighWater = HighWaterAfter(context.State, before?.HighWater, c.Report),
+                HighWater = HighWaterAfter(context.State, before, c.Report),
                 PromotedByHand = Lineages.IsPromotedByHand(context.State, c.Node, c.Report) ? c.Report.Incarnation : before?.PromotedByHand,
                 Reclones = ReclonesAfter(before?.Reclones, c.Report),
             })

@@ -23,7 +23,7 @@ public static partial class NodeDecisions
                 : Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to be promoted");
         }
         // In pause a reverted leader keeps its lease. Streaming restarts at the beginning of a segment, so its WAL would overwrite the complete copy here.
-        if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true })
+        if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true } or { HighWater.IsOverwritten: true })
         {
             string reason = $"the data of {lease.Holder} went back in time; nothing is streamed or copied from it";
             return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)

@@ -29,6 +29,15 @@ public static class RevertRules
     }
 
     /// <summary>
+    /// A leader that was found reverted stays so until its files have been read at rest again. In pause an operator may start it, and its new WAL would hide
+    /// the revert.
+    /// </summary>
+    internal static WalPosition? StillMissing(NodeView view, (Epoch Epoch, WalPosition Missing)? before) =>
+        before is { } known && view.State.Lease?.Epoch == known.Epoch && view is not { Server: ServerStopped, Data: PresentData { WalEnd: not null } }
+            ? known.Missing
+            : null;
+
+    /// <summary>
     /// The flushed position that the member reports, or null. Only PostgreSQL's own answer counts, and only for WAL of the recorded timelines.
     /// </summary>
     internal static WalPosition? Flushed(NodeView view, ServerView server)

@@ -53,7 +53,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         LeaseKeeper lease = Prove(known, seen);
         SlotWatch slots = known.Slots.Observe(world.Slots, world.NowMs).Observe(server, world.Slots, world.NowMs);
         (ArmingChange Arming, ManagedMark Mark) found = world.IsBusy ? default : Judge(known, lease.Held, world, server);
-        WalPosition? missing = RevertRules.Missing(world);
+        WalPosition? missing = RevertRules.Missing(world) ?? RevertRules.StillMissing(world, known.Reverted);
         state = known = known with
         {
             Lease = lease,
@@ -65,6 +65,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
                 : known.WalArrived,
             Replayed = server is StandbyServer { ReplayLsn: var replayed } && replayed != known.Replayed.Lsn ? (replayed, seen.LookedMs) : known.Replayed,
             Replay = known.Replay.Observe(self, world.State, world.Data, server, seen.LookedMs, world.Remote),
+            Reverted = missing is { } lacked && world.State.Lease is { } own && own.Holder == self ? (own.Epoch, lacked) : null,
             Continuity = known.Continuity.Observe(world),
             Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs),
             Source = known.Source.Observe(world, server),

@@ -53,6 +53,9 @@ public sealed record NodeState
     /// <summary>Whether the data could have been replaced without this agent seeing it.</summary>
     public ContinuityTracker Continuity { get; init; } = ContinuityTracker.None;
 
+    /// <summary>The WAL position that this node lacked in the last turn, and the leadership that it held then; null otherwise.</summary>
+    public (Epoch Epoch, WalPosition Missing)? Reverted { get; init; }
+
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
 
