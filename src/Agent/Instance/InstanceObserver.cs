@@ -177,7 +177,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             : NotAnswering(actionNumber, began, postmaster, result);
     }
 
-    /// <summary>A postmaster that an operator starts is in the data directory before it has written postmaster.pid. It must not be fenced as a remnant.</summary>
+    /// <summary>A postmaster that an operator starts runs before it has written postmaster.pid. It must not be fenced as a remnant.</summary>
     private async Task<bool> AwaitPostmasterAsync(CancellationToken cancellation)
     {
         for (long began = BootClock.NowMs; instance.Controller.Adopt() is null; await Task.Delay(UnseenPause, cancellation))

@@ -275,7 +275,7 @@ public static partial class NodeDecisions
             : null;
     }
 
-    /// <summary>Whether the standby leader was on a timeline under its present lease, and now streams an earlier one, as after a promotion for a drill.</summary>
+    /// <summary>Whether the standby leader was on a timeline under its present lease and now streams an earlier one, as after a drill.</summary>
     private static bool WasGivenUp(ClusterState state, TimelineId timeline) =>
         state.LatestPromotion is { } latest && state.Lineage.Any(earlier => earlier.Epoch == latest.Epoch && earlier.Timeline == timeline)
         && state.Members.GetValueOrDefault(latest.Node)?.Report is { ReplicationState: "streaming" } leader && leader.Timeline == latest.Timeline;
