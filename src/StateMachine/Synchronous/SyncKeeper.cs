@@ -128,6 +128,12 @@ public static class SyncKeeper
                 // What is being set is given up: it may wait for the very standby for which commits shall wait no more.
                 : new(null, names.IsManaged && view.Sync.Ordered is not { Names: null } ? new SetNames(null) : null, SyncProgress.None);
         }
+        // An operator has started reverted data in pause. The set must keep the complete standbys electable, and a commit here would be discarded later.
+        if (view.MissingWal is not null)
+        {
+            bool blocks = view.Sync.Ordered is not null || (names.IsManaged && names.InForce == SyncNames.Blocked.ToString());
+            return new(null, blocks ? null : new SetNames(SyncNames.Blocked), SyncProgress.None);
+        }
         if (sync.Leader != view.Self || (view.Data is PresentData data && sync.LeaderIncarnation != data.Incarnation))
             return new(new SetSyncState(epoch, sync.Version, view.Self, [], 0), null, view.Sync.Progress);
 

@@ -69,6 +69,8 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         foreach (TestNode standby in cluster.DataNodes.Where(node => node != old))
             await Wait.UntilAsync($"{standby.Name} to detach", async () => await standby.TrySqlAsync("SHOW primary_conninfo") is "");
         await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", old.DataDirectory, "-w", "start");
+        await Wait.UntilAsync("commits to wait", async () => await old.TrySqlAsync("SHOW synchronous_standby_names") is string names
+            && names.Contains("placeholder", StringComparison.Ordinal));
         // More WAL than the revert removed, so that the position alone no longer shows the revert.
         await old.SqlAsync("SET synchronous_commit = local; CREATE TABLE overwritten AS SELECT generate_series(1, 100000)");
         await cluster.PauseAsync(false);

@@ -65,6 +65,20 @@ public sealed class SyncKeeperTests
         Assert.Equal(order, Next(Primary(cluster, proven, inForce, Row("b", 2000))).Names);
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("\"b\"")]
+    [InlineData("\"c\"")]
+    public void A_reverted_primary_that_runs_in_pause_keeps_the_set_and_blocks_commits(string restoredNames)
+    {
+        TestCluster cluster = Cluster("""{"synchronous_mode":true,"pause":true}""");
+        cluster.Accept(cluster.Sync(0, "b"));
+        SyncDuty With(string names) => Next(Primary(cluster, SyncMemory.Empty, new(names, true)) with { MissingWal = new(new(1), new(5000)) });
+
+        Assert.Equal((null, new SetNames(SyncNames.Blocked)), Steps(With(restoredNames)));
+        Assert.Equal((null, null), Steps(With(SyncNames.Blocked.ToString())));
+    }
+
     [Fact]
     public void A_standby_with_a_long_name_enters_the_set_under_its_member_name()
     {
