@@ -19,8 +19,10 @@ public static partial class ClusterStateMachine
         // The agent is filling an empty directory, so the data that the mark describes is gone. A copy that a no_leader method restores is judged by its lag.
         if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
         if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
-        // Data that was known to be reverted runs as a primary. It may have passed its mark before the agent looked.
+        // Data that was known to be reverted runs as a primary. It may have passed its mark before the agent looked. Outside pause the agent has
+        // to confirm that, because the last report of an elected member can date from before it caught up.
         if (report.Role == PostgresRole.Primary && before?.Report is { IsReverted: true } last && last.Incarnation == report.Incarnation
+            && (report.IsReverted || state.Settings.Pause)
             && flushed.Timeline == mark?.Position.Timeline) return mark with { IsOverwritten = true, Incarnation = report.Incarnation };
         if (mark is null || !mark.IsMissedBy(flushed)) return new(flushed, report.Incarnation);
         // A lower position alone proves nothing, because a delayed report can be applied after a newer one. The agent has to confirm the revert.

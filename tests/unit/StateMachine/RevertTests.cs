@@ -223,13 +223,15 @@ public sealed class RevertTests
         Assert.Contains("3000 bytes", Loss(cluster).Sentence);
     }
 
-    [Fact]
-    public void Reverted_primary_that_passes_its_mark_between_two_reports_stays_reverted()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Reverted_primary_that_passes_its_mark_between_two_reports_stays_reverted_if_its_agent_confirms_that(bool isConfirmed)
     {
         TestCluster cluster = Led();
         Report(cluster, "a", 0, static report => report with { State = PostgresState.Stopped, Flushed = null, IsReverted = true });
-        Report(cluster, "a", 9000);
-        Assert.NotNull(View(cluster, A, 9000).MissingWal);
+        Report(cluster, "a", 9000, report => report with { IsReverted = isConfirmed });
+        Assert.Equal(isConfirmed, View(cluster, A, 9000).MissingWal is not null);
     }
 
     [Theory]
