@@ -34,6 +34,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private TimelineBeginning? beginning;
     private Task? watchedExit;
     private bool wasStopped;
+    private Postmaster? seenReady;
 
     /// <summary>The WAL that rewinds and re-clones have saved.</summary>
     public DiscardedWalKeeper Discarded { get; } = new(instance);
@@ -214,6 +215,10 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             refused = null;
             return null;
         }
+        // The attempt may have been made just before PostgreSQL began to listen, so only the next one counts.
+        bool wasReady = seenReady == postmaster;
+        seenReady = postmaster;
+        if (!wasReady && result is StatusResult.NotAccepting) return null;
         (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
         PostgresRole? role = control?.State switch
         {
