@@ -102,6 +102,19 @@ public static class SlotPlan
             : tags.ReplicateFrom == view.Self);
 
     /// <summary>
+    /// The earliest position at which a standby may resume streaming. After a restart it requests an incomplete record again from its start. That start is
+    /// not before the replay position, and not more than the length of the largest record before the received position.
+    /// </summary>
+    private static Lsn ResumesAt(MemberReport report)
+    {
+        const ulong LargestRecordBytes = 1UL << 30;
+        ulong reached = report.ReachedLsn.Value;
+        return report.ReplayLsn is { IsValid: true } replayed
+            ? Lsn.Max(replayed, new(reached - Math.Min(reached, LargestRecordBytes)))
+            : report.ReachedLsn;
+    }
+
+    /// <summary>
     /// What a member has for certain. WAL beyond the place where the leader's history left its timeline is not the leader's: pg_rewind will need the leader's
     /// from there on, however many timelines came since. A log that is not current may not know of that place yet.
     /// </summary>
@@ -111,7 +124,7 @@ public static class SlotPlan
         if (!view.StateIsCurrent) return null;
         // Until it is promoted its lease says where the last leader wrote, which may have had more.
         if (member.Name == state.Leader) return state is { Leadership: Led, Lease: { KnownLsn.IsValid: true } lease } ? lease.KnownLsn : null;
-        Lsn reached = member.Report.ReachedLsn;
+        Lsn reached = ResumesAt(member.Report);
         if (state.LatestPromotion is { } latest && member.Report.Timeline < latest.Timeline && reached.IsValid)
         {
             if (NodeDecisions.WhereLeft(state, member.Report.Timeline) is not { IsValid: true } left) return null;

@@ -133,6 +133,16 @@ public sealed class SlotPlanTests
         Assert.False(SlotPlan.IsDue(View(cluster, "b"), decision));
     }
 
+    [Theory]
+    [InlineData(1500UL, 1800UL, 1500UL)]
+    [InlineData(1200UL, (1UL << 30) + 1700, 1700UL)]
+    public void A_slot_keeps_the_start_of_a_record_that_its_member_has_received_in_part(ulong replayed, ulong received, ulong kept)
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(new TouchMember(C, Report("c") with { ReplicationState = "streaming", ReceiveLsn = new(received), ReplayLsn = new(replayed) }));
+        Assert.Equal(new Lsn(kept), SlotPlan.Of(View(cluster, "b", Slot("c"))).Single(static duty => duty.Name == "c").Position);
+    }
+
     [Fact]
     public void The_slot_of_a_cascaded_member_moves_on_the_primary()
     {
