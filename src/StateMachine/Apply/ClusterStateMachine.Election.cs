@@ -152,8 +152,8 @@ public static partial class ClusterStateMachine
         SyncState sync = context.State.Sync;
         SyncState alone = new(winner.Node, [], 0, context.Index) { LeaderIncarnation = winner.Incarnation };
         // Who won although it may miss commits leaves nobody who agrees with it.
-        if (context.State.FeatureLevel < SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation) || winner.Continuity == DataContinuity.Reverted)
-            return alone;
+        if (context.State.FeatureLevel < SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)
+            || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
         ImmutableArray<SyncMember> standbys =
         [

@@ -141,7 +141,7 @@ public static class ElectionRules
         int votes = 0;
         foreach (Stand other in vacancy.Stands.Values)
         {
-            if (other.Node == stand.Node || other.Continuity == DataContinuity.Reverted) continue;
+            if (other.Node == stand.Node || other.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) continue;
             if (sync.Covers(other.Node, other.Incarnation) && ContainsWalOf(stand, other)) votes++;
         }
         return votes >= sync.Quorum

@@ -49,12 +49,16 @@ public static class Fitness
 
     private static (VerdictRule, Grounds)? Fenced(ClusterState state, NodeName node) => IsFenced(state, node) ? (VerdictRule.Fenced, Why.Fenced.Of()) : null;
 
-    /// <summary>Data that went back in time leads only if an operator accepts the loss.</summary>
+    /// <summary>
+    /// Data that went back in time leads only if an operator accepts the loss. A refilled copy has reached its mark again, which is enough in asynchronous
+    /// mode. In synchronous mode the former primary is electable because it has every commit, and a refilled copy cannot prove that.
+    /// </summary>
     /// <param name="state">The applied state.</param>
     /// <param name="node">The node.</param>
     /// <param name="continuity">What its candidacy says, which may be newer than its report.</param>
     internal static (VerdictRule, Grounds)? Reverted(ClusterState state, NodeName node, DataContinuity continuity = default) =>
-        (continuity == DataContinuity.Reverted || state.Members.GetValueOrDefault(node) is { Report.IsReverted: true }) && !AcceptsDataLoss(state, node)
+        (continuity == DataContinuity.Reverted || (continuity == DataContinuity.Refilled && state.Sync.Leader is not null)
+            || state.Members.GetValueOrDefault(node) is { Report.IsReverted: true }) && !AcceptsDataLoss(state, node)
             ? (VerdictRule.Reverted, Why.Reverted.Of())
             : null;
 

@@ -81,7 +81,9 @@ public static partial class NodeDecisions
 
     private static DataContinuity ContinuityOf(NodeView view) =>
         view.MissingWal is not null ? DataContinuity.Reverted
-        : view.HasStreamedSinceStart || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel ? DataContinuity.Continuous
+        : view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel ? DataContinuity.Continuous
+        : RevertRules.LacksOwnPromotion(view) ? DataContinuity.Refilled
+        : view.HasStreamedSinceStart ? DataContinuity.Continuous
         : DataContinuity.Restarted;
 
     /// <summary>

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -53,6 +54,15 @@ public static class RevertRules
             _ => null,
         };
     }
+
+    /// <summary>
+    /// Whether the last recorded promotion was this member's and its data directory is from before that promotion. Only the winner of an election writes a
+    /// promotion mark, so a primary that was created or adopted is not judged.
+    /// </summary>
+    internal static bool LacksOwnPromotion(NodeView view) =>
+        view.State is { IsStandbyCluster: false, LatestPromotion: { ForkLsn.IsValid: true } latest } && latest.Node == view.Self
+        && (view.Mark is not { } mark || mark.Epoch < latest.Epoch)
+        && view.State.Events.Any(record => record.Event is LeaderElected elected && elected.Epoch == latest.Epoch);
 
     /// <summary>Whether the member ran as a primary on reverted data, so that its WAL differs from the cluster's at the same LSNs.</summary>
     internal static bool IsOverwritten(NodeView view) =>

@@ -50,7 +50,8 @@ internal static class StoryLoss
         string unknown = isNewGroup ? "; the group was formed anew, and what primaries committed of which the lost group alone knew may be missing"
             : vanished.Length > 0 ? $"; {EventSentences.Names(vanished)} won before and vanished, and may have committed as primary without the log knowing it"
             : "";
-        bool mayLackOwnWal = isReverted || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
+        bool isRefilled = elected.Continuity == DataContinuity.Refilled;
+        bool mayLackOwnWal = isReverted || isRefilled || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
         if (unknown.Length == 0 && elected.Winner == former && !mayLackOwnWal && !HasOtherData(new(former, loss.Data)))
             return new(LossKind.Nothing, 0, opening.LastLeaderLsn, had, 0,
                 $"{former} leads again with its own WAL, to {had}: nothing is lost{Restarted(elected)}");
@@ -73,6 +74,7 @@ internal static class StoryLoss
                     + $"them all{answers}");
         }
         string why = isReverted ? $"the data of {elected.Winner} had gone back in time, and an operator accepted the loss"
+            : isRefilled ? $"the data directory of {elected.Winner} is a copy from before its last promotion"
             : mayLackOwnWal ? $"{elected.Winner} is on a timeline that forks from the former primary's at {had}"
             : set.Leader is null ? "replication was asynchronous as far as the cluster manages it"
             : set.Leader == elected.Winner || set.Standbys.Any(member => member.Node == elected.Winner)
@@ -84,7 +86,7 @@ internal static class StoryLoss
                     + $"{(isNewGroup ? "" : $"; {why}")}{Tail(unseen, former)}{unknown}")
             : new(LossKind.Possible, 0, opening.LastLeaderLsn, had, unseen,
                 $"nothing is known to be missing: {loss.Reach}{(loss.HasWritten ? " when it last said so" : "")}, and the WAL of {elected.Winner} "
-                    + $"went to {had}{Tail(unseen, former)}{unknown}");
+                    + $"went to {had}{(isRefilled ? $"; {why}" : "")}{Tail(unseen, former)}{unknown}");
     }
 
     /// <summary>

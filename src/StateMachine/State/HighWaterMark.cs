@@ -28,6 +28,10 @@ public enum DataContinuity
     Restarted,
     /// <summary>The data has less WAL than the member is known to have had.</summary>
     Reverted,
+    /// <summary>
+    /// The member was the last primary, but its data lacks the mark of that promotion. It is an older copy that has fetched WAL from elsewhere.
+    /// </summary>
+    Refilled,
 }
 
 /// <summary>An election winner that has not reported its first checkpoint. It may have started a timeline that the log does not know.</summary>

@@ -137,6 +137,7 @@ public sealed class CommandCodecProperties
     [Theory]
     [InlineData(DataContinuity.Restarted)]
     [InlineData(DataContinuity.Reverted)]
+    [InlineData(DataContinuity.Refilled)]
     public void The_continuity_of_a_candidacy_comes_back(DataContinuity continuity)
     {
         StandForElection stand = (StandForElection)new AnyValue(new Random(7)).Of(typeof(StandForElection))! with { Continuity = continuity };

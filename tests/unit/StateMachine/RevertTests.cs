@@ -252,6 +252,43 @@ public sealed class RevertTests
         Assert.Equal(wins, cluster.State.Leader is not null);
     }
 
+    [Theory]
+    [InlineData(true, LossKind.Nothing)]
+    [InlineData(false, LossKind.Possible)]
+    public void Former_primary_is_credited_with_its_own_wal_only_if_its_data_has_the_mark_of_its_promotion(bool hasMark, LossKind expected)
+    {
+        TestCluster cluster = Led();
+        FormerPrimaryStands(cluster, hasMark);
+        Assert.Equal(expected, Loss(cluster).Kind);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void In_synchronous_mode_a_former_primary_wins_only_with_the_mark_of_its_promotion(bool hasMark)
+    {
+        TestCluster cluster = Synchronous();
+        FormerPrimaryStands(cluster, hasMark);
+        Assert.Equal(hasMark, cluster.State.Leader == B);
+    }
+
+    private static void FormerPrimaryStands(TestCluster cluster, bool hasMark)
+    {
+        cluster.Release(VacancyReason.Shutdown, shutdownLsn: 5000);
+        cluster.Accept(cluster.Stand("b", 5100));
+        cluster.Accept(cluster.Decline("c"));
+        cluster.Renew(5100);
+        Epoch epoch = cluster.Lease.Epoch;
+        cluster.Accept(new ReportPromoted(epoch, B, new(2), new(1), new(5100)));
+        cluster.Expire();
+
+        var standby = new StandbyServer(new(2), new(9000), new(9000), null, false, [TestCluster.Fork(1, 5100)]);
+        var data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(2), true, false, new(5200)) { WalEnd = At(9000, 2) };
+        NodeView view = cluster.View(B, standby, data) with { Mark = hasMark ? new(epoch, new(1)) : null };
+        cluster.Accept(Assert.IsType<Propose>(EffectOf(view)).Command);
+        if (cluster.State.Vacancy is { } open) cluster.Accept(new CloseElection(open.Id));
+    }
+
     [Fact]
     public void Hand_promotion_stays_ineligible_after_another_promotion_took_the_same_timeline_and_fork()
     {
