@@ -66,7 +66,7 @@ public static class RoutineProposals
         view.State.Members.TryGetValue(view.Self, out Member? known);
         if (known is null || known.Presence != MemberPresence.Alive) return new(view.Self, view.Report);
         long age = view.NowMs - memory.TouchedAtMs;
-        if (IsPositionAwaited(view, known)) return new(view.Self, view.Report);
+        if (IsPositionAwaited(view, known) || HasCaughtUp(view, known)) return new(view.Self, view.Report);
         if (view.Report == known.Report) return age >= settings.TtlMs / 3 ? new(view.Self, view.Report) : null;
         bool onlyPositions = WithPositionsOf(view.Report, known.Report) == known.Report;
         return !onlyPositions || age >= settings.LoopWaitMs ? new(view.Self, view.Report) : null;
@@ -106,6 +106,16 @@ public static class RoutineProposals
         view.Report.Flushed is not null && view.State.Leadership is Led { Lease.Holder: var holder } && holder != view.Self
         && view.State.Members.GetValueOrDefault(holder) is { Report.State: PostgresState.Crashed or PostgresState.Stopped } leader
         && leader.LastTouchIndex > known.LastTouchIndex;
+
+    /// <summary>Whether only an outdated report makes this standby look too far behind to take over, as after a WAL segment switch.</summary>
+    private static bool HasCaughtUp(NodeView view, Member known) => IsFarBehind(view, known.Report) && !IsFarBehind(view, view.Report);
+
+    /// <summary>Whether this standby seems too far behind by a look that is older than the primary's position.</summary>
+    internal static bool NeedsLook(NodeView view, long lookedMs) => lookedMs < view.LeaseAtMs && IsFarBehind(view, view.Report);
+
+    private static bool IsFarBehind(NodeView view, MemberReport report) =>
+        view is { Server: StandbyServer { IsStreaming: true }, State.Lease: { } lease }
+        && Lsn.Lag(report.ReachedLsn, lease.KnownLsn) > view.State.Settings.MaximumLagOnFailover;
 
     private static MemberReport WithPositionsOf(MemberReport report, MemberReport other) => report with
     {

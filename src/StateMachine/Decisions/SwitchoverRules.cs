@@ -88,6 +88,8 @@ public static class SwitchoverRules
         if (timeline.IsKnown && report.Timeline > timeline) return $"it is on timeline {report.Timeline}, above the leader's {timeline}";
         if ((Fitness.Refusal(state, member.Name, report.Incarnation) ?? Fitness.OffLineage(state, report.Timeline, null)) is { } barred)
             return barred.Why.Sentence;
+        // As in an election, a standby that confirms every commit has them all. Its last report may be older than the primary's position.
+        if (state.Sync.Quorum == 0 && state.Sync.Contains(member.Name, report.Incarnation)) return null;
         long lag = Lsn.Lag(report.ReachedLsn, state.Lease?.KnownLsn ?? default);
         long limit = state.Settings.MaximumLagOnFailover;
         return lag > limit ? $"it is {lag} bytes behind; maximum_lag_on_failover is {limit}" : null;
