@@ -123,6 +123,7 @@ public static partial class CommandCodec
         {
             IsReverted = r.Bool(),
             CannotReachLeader = r.Bool(),
+            CannotReachRemote = r.Bool(),
             Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };
         return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");

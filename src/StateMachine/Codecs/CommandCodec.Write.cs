@@ -191,7 +191,8 @@ public static partial class CommandCodec
     }
 
     /// <summary>Whether the report has a field of feature level 7. Other reports keep the form that earlier versions read.</summary>
-    private static bool IsExtended(MemberReport report) => report.Flushed is not null || report.IsReverted || report.CannotReachLeader;
+    private static bool IsExtended(MemberReport report) =>
+        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote;
 
     private static void WriteReport(WireWriter w, MemberReport r)
     {
@@ -220,6 +221,7 @@ public static partial class CommandCodec
         if (!IsExtended(r)) return;
         w.Bool(r.IsReverted);
         w.Bool(r.CannotReachLeader);
+        w.Bool(r.CannotReachRemote);
         w.Bool(r.Flushed is not null);
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);

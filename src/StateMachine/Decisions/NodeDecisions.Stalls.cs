@@ -29,6 +29,33 @@ public static partial class NodeDecisions
             : Decision.Do(NodeRule.StallFence, $"{reason}; it is killed so that a standby can take over", new Fence());
     }
 
+    /// <summary>A member whose standby leader is cut off from the remote primary finds out whether it is cut off too.</summary>
+    private static Decision AlsoTryRemote(NodeView view, Decision decision) =>
+        decision.Effects.IsEmpty && RemoteOutage.IsLeaderCutOff(view.State)
+        && !(view.Remote is { } seen && seen.IsCurrent(view.State, view.NowMs) && view.NowMs - seen.SeenMs < RemoteLookMs)
+            ? decision with { Effects = [new LookAtRemote()] }
+            : decision;
+
+    private static string CutOffAlone(NodeView view, RemoteOutage outage) =>
+        $"{view.Self} cannot connect to the remote primary, and {outage.Candidate} can";
+
+    /// <summary>The other members need a moment to report their own attempts.</summary>
+    private static Decision? WhenCutOffAlone(NodeView view) => view.RemoteOutage is { } outage && view.NowMs - outage.SinceMs >= RemoteLookMs
+        ? Decision.Wait(NodeRule.StandbyCutOff, $"{CutOffAlone(view, outage)}; " + (StallRules.WhyNothingIsDone(view) is { } idle
+            ? $"{idle}: repair the connection, or switch over to {outage.Candidate}"
+            : $"{outage.Candidate} takes over after {StallRules.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)"))
+        : null;
+
+    private static Decision? LeaveToConnectedMember(NodeView view, LeaderLease lease)
+    {
+        if (view.RemoteOutage is not { } outage || !outage.IsOver(view)) return null;
+        if (view.Server is ServerStopped) return Release(view, lease, VacancyReason.Stalled, CutOffAlone(view, outage), outage.Candidate);
+        return StallRules.HasQuorum(view, view.LeaseAtMs) && !TooSoon(view, ActionKind.Stop)
+            ? Decision.Do(NodeRule.StallStop, $"{CutOffAlone(view, outage)}; PostgreSQL stops so that {outage.Candidate} can take over",
+                new RunAction(new StopAction(false)))
+            : null;
+    }
+
     /// <summary>Whether the primary was fenced for an operator's failover, or crashed before it. A clean stop that failed is another matter.</summary>
     private static bool IsDownForFailover(NodeView view, HandoverRequest request) =>
         request.Kind == HandoverKind.Failover && !FailedHere(view, ActionKind.Stop);

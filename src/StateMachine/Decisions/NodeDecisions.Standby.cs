@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -54,7 +55,7 @@ public static partial class NodeDecisions
         return view.State.Leadership switch
         {
             Elected or Led when view.State.Leader == view.Self => LeadStandbyCluster(view),
-            Elected or Led => FollowStandbyLeader(view),
+            Elected or Led => AlsoTryRemote(view, FollowStandbyLeader(view)),
             _ => null,
         };
     }
@@ -77,6 +78,7 @@ public static partial class NodeDecisions
             && !(FailedHere(view, ActionKind.Rewind) && SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)))
             return RewindToRemote(view, "an interrupted pg_rewind left the directory unusable");
         if (view.Data is not PresentData) return LostData(view, lease);
+        if (LeaveToConnectedMember(view, lease) is { } leave) return leave;
         var led = view.State.Leadership as Led;
         return view.Server switch
         {
@@ -151,7 +153,7 @@ public static partial class NodeDecisions
     private static Decision WhenDisconnected(NodeView view, StandbyServer standby)
     {
         RemoteSight? remote = view.Remote is { } seen && seen.Epoch == view.State.Lease!.Epoch ? seen : null;
-        Decision decision = remote is null ? WhyNotStreaming(view, standby) : JudgeRemote(view, standby, remote);
+        Decision decision = remote is null ? WhenCutOffAlone(view) ?? WhyNotStreaming(view, standby) : JudgeRemote(view, standby, remote);
         if (remote is not null && view.NowMs - remote.SeenMs < RemoteLookMs) return decision;
         return decision.Effects.IsEmpty
             ? decision with { Effects = [new LookAtRemote()] }

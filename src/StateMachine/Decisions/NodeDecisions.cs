@@ -51,6 +51,7 @@ public static partial class NodeDecisions
         new("a node creates or adopts the cluster",
             static view => view.State.Leadership is Initializing { Claim: var claim } ? WhenInitializing(view, claim) : null),
         new("nobody leads", static view => view.State.Leadership is Vacant { Vacancy: var vacancy } ? WhenVacant(view, vacancy) : null),
+        new("it is the primary, and its lease ended for lack of a quorum", WithoutQuorum),
         new("it leads", static view => view.State.Leader == view.Self ? WhenLeading(view) : null),
         new("another node leads", WhenFollowing),
     ];
@@ -150,6 +151,8 @@ public static partial class NodeDecisions
             return Decision.Do(NodeRule.InitClaimLost, "the claim to initialize was lost", new CancelAction());
         if (action is ActionKind.Clone && view.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent ends; the unfinished clone starts anew next time", new CancelAction());
+        if (StartsReadOnlyInVain(view))
+            return Decision.Do(NodeRule.QuorumBack, "the quorum is back; the read-only start is not awaited any longer", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.
         if (view is { CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
             return Decision.Do(NodeRule.ActionSourceLost, $"{action} from {source} ends, because {led.Lease.Holder} leads now", new CancelAction());

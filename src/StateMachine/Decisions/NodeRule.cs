@@ -68,6 +68,8 @@ public sealed class NodeRule
     internal static readonly NodeRule StallStop = new("stall.stop", RuleKind.Trouble);
     internal static readonly NodeRule FailoverFence = new("failover.fence", RuleKind.Routine);
     internal static readonly NodeRule RevertedLeaveSet = new("reverted.leave-set", RuleKind.Trouble);
+    internal static readonly NodeRule QuorumLost = new("quorum.lost", RuleKind.Trouble);
+    internal static readonly NodeRule StandbyCutOff = new("standby.cut-off", RuleKind.Trouble);
     internal static readonly NodeRule StandbyDiverged = new("standby.diverged", RuleKind.Trouble);
     internal static readonly NodeRule StandbyOtherSystem = new("standby.other-system", RuleKind.Trouble);
     internal static readonly NodeRule StandbySlot = new("standby.slot", RuleKind.Trouble);
@@ -188,6 +190,8 @@ public sealed class NodeRule
     internal static readonly NodeRule ShutdownStopLeader = new("shutdown.stop-leader", RuleKind.Routine);
     internal static readonly NodeRule ShutdownUnheard = new("shutdown.unheard", RuleKind.Routine);
     internal static readonly NodeRule ShutdownWithdraw = new("shutdown.withdraw", RuleKind.Routine);
+    internal static readonly NodeRule QuorumBack = new("quorum.back", RuleKind.Routine);
+    internal static readonly NodeRule QuorumStartReadOnly = new("quorum.start-read-only", RuleKind.Routine);
     internal static readonly NodeRule StandbyFence = new("standby.fence", RuleKind.Routine);
     internal static readonly NodeRule StandbyFindRemote = new("standby.find-remote", RuleKind.Routine);
     internal static readonly NodeRule StandbyFollowRemote = new("standby.follow-remote", RuleKind.Routine);

@@ -150,6 +150,12 @@ public sealed record NodeView
     /// <summary>What the leader has seen of its own PostgreSQL's service.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
 
+    /// <summary>On a standby leader: whether it alone cannot connect to the remote primary.</summary>
+    public RemoteOutage? RemoteOutage { get; init; }
+
+    /// <summary>Since when this agent has seen that it is the recorded primary and its lease is over, CLOCK_BOOTTIME milliseconds; null otherwise.</summary>
+    public long? UnrenewedSinceMs { get; init; }
+
     /// <summary>Whether PostgreSQL has run without interruption since this agent last saw it stream.</summary>
     public bool HasStreamedSinceStart { get; init; }
 

@@ -64,7 +64,7 @@ public sealed partial class NodeCore
             Decision = decision,
             View = view,
             IsRegistered = isRegistered,
-            LooksAgain = hasPostgres && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs)),
+            LooksAgain = hasPostgres && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)),
             TriesUpstream = next.Source.IsDue,
             WakeAtMs = wakeAtMs,
             Proven = proven,
@@ -192,6 +192,8 @@ public sealed partial class NodeCore
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
         if (!seen.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Contact));
+        if (PledgeRules.NextCheckMs(view) is { } check) At(check);
+        if (next.RemoteOutage is not null || next.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);
         if (ClientRules.NextMs(view) is { } clients) At(clients);
         if (next.Lease.IsInDoubt) At(now + DoubtIntervalMs);
         if (next.Lease.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -68,6 +69,8 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Reverted = missing is { } lacked && world.State.Lease is { } own && own.Holder == self ? (own.Epoch, lacked) : null,
             Continuity = known.Continuity.Observe(world),
             Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs),
+            RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
+            UnrenewedSinceMs = NodeDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
             Source = known.Source.Observe(world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, seen.LookedMs, seen.Contacts),
             // A primary reaches its standbys, which says nothing of a primary.
@@ -103,6 +106,8 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             BadRecord = known.Replay.Reason,
             MissingWal = missing,
             Stall = known.Stall,
+            RemoteOutage = known.RemoteOutage,
+            UnrenewedSinceMs = known.UnrenewedSinceMs,
             HasStreamedSinceStart = known.Continuity.HasStreamed,
             UnheardStandbys = known.Continuity.Unheard(world, seen.Clock),
             ReportedAtMs = seen.Clock.TouchAtMs(self),

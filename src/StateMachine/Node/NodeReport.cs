@@ -51,6 +51,7 @@ internal static class NodeReport
             Flushed = RevertRules.Flushed(world, server),
             IsReverted = isReverted,
             CannotReachLeader = StallRules.CannotReachLeader(world, probe),
+            CannotReachRemote = RemoteOutage.CannotReachRemote(world),
             FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
         };
     }

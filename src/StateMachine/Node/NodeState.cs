@@ -56,6 +56,12 @@ public sealed record NodeState
     /// <summary>The WAL position that this node lacked in the last turn, and the leadership that it held then; null otherwise.</summary>
     public (Epoch Epoch, WalPosition Missing)? Reverted { get; init; }
 
+    /// <inheritdoc cref="NodeView.RemoteOutage"/>
+    public RemoteOutage? RemoteOutage { get; init; }
+
+    /// <inheritdoc cref="NodeView.UnrenewedSinceMs"/>
+    public long? UnrenewedSinceMs { get; init; }
+
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
 

@@ -136,7 +136,8 @@ public static class StallRules
         return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
 
-    private static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings) << Backoff(view);
+    /// <summary>How long a stall may last before the leader is replaced.</summary>
+    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings) << Backoff(view);
 
     /// <summary>With 0 nothing is replaced, but health checks still fail after the default time.</summary>
     private static long TimeoutMs(DynamicConfiguration settings) =>

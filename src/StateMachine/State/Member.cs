@@ -145,6 +145,13 @@ public sealed record MemberReport
     /// <summary>Whether new connections from this member to the leader's PostgreSQL fail. Never set below feature level 7.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool CannotReachLeader { get; init; }
+
+    /// <summary>
+    /// In a standby cluster: whether this member gets no answer from the remote primary. Other members try it only while the standby leader reports this.
+    /// Never set below feature level 7.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool CannotReachRemote { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

@@ -32,6 +32,12 @@ public static class PledgeRules
     /// </summary>
     internal const long RenewalMs = 1_000;
 
+    /// <summary>
+    /// A standby gives up a silent primary at the earliest <see cref="SilentMs"/> after their last contact, and <see cref="RenewalMs"/> and
+    /// <see cref="LateMs"/> after the last renewal. The primary stops offering itself a little before that.
+    /// </summary>
+    private const long OfferedMs = SilentMs - 200;
+
     /// <summary>For so long a primary that is not reached holds up what else there is to do.</summary>
     private const long AlarmMs = 5_000;
 
@@ -59,7 +65,20 @@ public static class PledgeRules
     /// <summary>When the watched primary is to be reached next, CLOCK_BOOTTIME milliseconds.</summary>
     /// <param name="view">The view of the node that watches it.</param>
     /// <param name="contact">What came of the last attempts, and when the next was ordered last.</param>
-    internal static long DueMs(NodeView view, PrimaryContact contact) => contact.AskedMs + (IsAlarmed(view, contact) ? AlarmedMs : QuietMs);
+    internal static long DueMs(NodeView view, PrimaryContact contact) =>
+        contact.AskedMs + (IsAlarmed(view, contact) || IsRenewalLate(view) ? AlarmedMs : QuietMs);
+
+    /// <summary>
+    /// When this primary next has to check whether it is cut off, CLOCK_BOOTTIME milliseconds; null where no standby can replace it before its lease ends.
+    /// Standbys that have made the promise of failsafe mode cannot.
+    /// </summary>
+    internal static long? NextCheckMs(NodeView view) =>
+        view is { Server: PrimaryServer, Lease.ByPromises: false } && view.State.Leader == view.Self && ArePossible(view.State)
+            ? Math.Max(view.LeaseAtMs + RenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
+            : null;
+
+    /// <summary>Whether this primary has missed a renewal, so that it has to find out whether its synchronous standbys are within reach.</summary>
+    internal static bool IsRenewalLate(NodeView view) => NextCheckMs(view) is not null && view.NowMs - view.LeaseAtMs >= RenewalMs + AlarmedMs;
 
     private static bool IsAlarmed(NodeView view, PrimaryContact contact) =>
         contact is { Count: > 0, Kind: not ContactKind.Accepted } && contact.Node == view.State.Leader;
@@ -110,7 +129,22 @@ public static class PledgeRules
     /// </summary>
     public static bool IsSilenced(NodeView view) =>
         view.State is { Settings.SynchronousFastFailover: true, Sync.Leader: not null } && view.Lease is not { Unbounded: true }
-        && !(view.Server is PrimaryServer server && CanAcknowledge(view.Names, StandbyPulse.WithoutLost(view, server)));
+        && !(view.Server is PrimaryServer server && CanAcknowledge(view.Names, WithoutUnreached(view, StandbyPulse.WithoutLost(view, server))));
+
+    /// <summary>
+    /// PostgreSQL keeps the connection of a standby beyond a partition, above all while nothing is written. Without renewals, only the standbys whose hosts
+    /// have just answered count as connected.
+    /// </summary>
+    private static PrimaryServer WithoutUnreached(NodeView view, PrimaryServer server)
+    {
+        if (!IsRenewalLate(view) || view.NowMs - view.LeaseAtMs < OfferedMs) return server;
+        foreach ((NodeName node, StandbyPulse pulse) in view.Sync.Pulses)
+        {
+            if (view.NowMs - pulse.ReachedMs >= OfferedMs && SyncPolicy.RowOf(server, node) is { } row)
+                server = server with { Standbys = server.Standbys.Remove(row) };
+        }
+        return server;
+    }
 
     /// <summary>
     /// Whether a primary can acknowledge a commit now: as many standbys are connected as commits wait for. Where a failover does not wait for the lease,

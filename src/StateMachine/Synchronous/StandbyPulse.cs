@@ -49,6 +49,9 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// <summary>When that ended, CLOCK_BOOTTIME milliseconds; 0 when there was none.</summary>
     public long TriedMs { get; init; }
 
+    /// <summary>When the last attempt began that its host accepted, CLOCK_BOOTTIME milliseconds; 0 when there was none.</summary>
+    public long ReachedMs { get; init; }
+
     /// <summary>Whether commits have waited for it for too long.</summary>
     public bool IsSilent => SilentMs >= SilenceMs;
 
@@ -75,8 +78,10 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         }
         foreach (Contact contact in contacts)
         {
-            if (known.GetValueOrDefault(contact.Node) is { } pulse)
-                known = known.SetItem(contact.Node, pulse with { IsUnreached = contact.Kind != ContactKind.Accepted, TriedMs = contact.EndedMs });
+            if (known.GetValueOrDefault(contact.Node) is not { } pulse) continue;
+            bool isReached = contact.Kind == ContactKind.Accepted;
+            known = known.SetItem(contact.Node,
+                pulse with { IsUnreached = !isReached, TriedMs = contact.EndedMs, ReachedMs = isReached ? contact.BeganMs : pulse.ReachedMs });
         }
         return known;
     }
@@ -91,22 +96,30 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         bool isOwing = row.SentLsn > row.FlushLsn;
         if (before is { IsOwing: true } && isOwing && row.FlushLsn == before.FlushLsn)
             return before with { SeenMs = nowMs, SilentMs = before.SilentMs + Math.Min(lookedMs - before.SeenMs, LongestGapMs) };
-        var confirms = new StandbyPulse(row.FlushLsn, nowMs, isOwing, 0) { DoubtedUntilMs = before?.DoubtedUntilMs ?? 0, DoubtMs = before?.DoubtMs ?? 0 };
+        var confirms = new StandbyPulse(row.FlushLsn, nowMs, isOwing, 0)
+        {
+            DoubtedUntilMs = before?.DoubtedUntilMs ?? 0,
+            DoubtMs = before?.DoubtMs ?? 0,
+            TriedMs = before?.TriedMs ?? 0,
+            ReachedMs = before?.ReachedMs ?? 0,
+        };
         if (before is not { IsSilent: true }) return confirms;
         bool again = nowMs - before.DoubtedUntilMs < LongestDoubtMs;
         long doubtMs = again ? Math.Clamp(2 * before.DoubtMs, FirstDoubtMs, LongestDoubtMs) : FirstDoubtMs;
         return confirms with { DoubtedUntilMs = nowMs + doubtMs, DoubtMs = doubtMs };
     }
 
-    /// <summary>The synchronous standby whose host this primary is to reach, the one that was tried longest ago; null when all confirm.</summary>
+    /// <summary>The synchronous standby whose host this primary is to reach, the one that was tried longest ago; null when none is in doubt.</summary>
     internal static NodeName? Doubted(NodeView view)
     {
         if (view.State.Leader != view.Self) return null;
         NodeName? doubted = null;
         long oldestMs = long.MaxValue;
+        bool isLate = PledgeRules.IsRenewalLate(view);
         foreach (SyncMember member in view.State.Sync.Standbys)
         {
-            if (view.Sync.Pulses.GetValueOrDefault(member.Node) is not { SilentMs: >= TriedFromMs } pulse || pulse.TriedMs >= oldestMs) continue;
+            if (view.Sync.Pulses.GetValueOrDefault(member.Node) is not { } pulse || pulse.TriedMs >= oldestMs) continue;
+            if (pulse.SilentMs < TriedFromMs && !(isLate && view.NowMs - pulse.TriedMs >= TriedFromMs)) continue;
             // Whatever its host says, it counts as gone.
             if (pulse.SilentMs >= Math.Max(SilenceMs, view.State.Settings.TtlMs)) continue;
             (doubted, oldestMs) = (member.Node, pulse.TriedMs);

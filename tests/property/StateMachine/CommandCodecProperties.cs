@@ -112,7 +112,10 @@ public sealed class CommandCodecProperties
             if (envelope.Command is TouchMember touch)
                 envelope = envelope with
                 {
-                    Command = touch with { Report = touch.Report with { Flushed = null, IsReverted = false, CannotReachLeader = false } },
+                    Command = touch with
+                    {
+                        Report = touch.Report with { Flushed = null, IsReverted = false, CannotReachLeader = false, CannotReachRemote = false },
+                    },
                 };
             Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);
         }

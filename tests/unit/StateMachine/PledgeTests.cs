@@ -304,6 +304,22 @@ public sealed class PledgeTests
     }
 
     [Theory]
+    [InlineData(1_000, 60_000, false)]
+    [InlineData(1_900, 60_000, true)]
+    [InlineData(9_000, 600, false)]
+    [InlineData(9_000, 1_900, true)]
+    public void A_primary_without_renewals_is_offered_only_while_it_reaches_a_synchronous_standby(long renewedAgoMs, long reachedAgoMs, bool isSilenced)
+    {
+        const long Now = 100_000;
+        var server = new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [new("b", true, new(1000), new(1000), new(1000))] };
+        NodeView view = TestCluster.Holding(cluster.View(A, server) with { NowMs = Now, LeaseAtMs = Now - renewedAgoMs });
+        var pulse = new StandbyPulse(new(1000), Now, false, 0) { ReachedMs = Now - reachedAgoMs, TriedMs = Now - reachedAgoMs };
+        view = view with { Names = new("ANY 1 (\"b\",\"c\")", true), Sync = view.Sync with { Pulses = view.Sync.Pulses.Add(B, pulse) } };
+        Assert.Equal(isSilenced, PledgeRules.IsSilenced(view));
+        Assert.Equal(renewedAgoMs > 1_000, StandbyPulse.Doubted(view) == B);
+    }
+
+    [Theory]
     [InlineData("", true)]
     [InlineData("\"b\"", true)]
     [InlineData("\"c\"", false)]

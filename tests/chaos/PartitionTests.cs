@@ -1,0 +1,50 @@
+using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.ChaosTests.Sites;
+using Xunit;
+
+namespace Patroni.Raft.ChaosTests;
+
+/// <summary>A leader is cut off, and the partition stays in place while the result is checked. It joins the collection to keep the load low.</summary>
+[Collection(nameof(FaultCluster))]
+public sealed class PartitionTests
+{
+    [Fact]
+    public Task Idle_primary_beyond_a_partition_is_not_offered_beside_its_successor_and_then_serves_reads() =>
+        ChaosCluster.RunAsync(new() { SynchronousMode = "on", FastFailover = true }, async cluster =>
+    {
+        ChaosNode old = await cluster.PrimaryAsync();
+        await Wait.UntilAsync("a synchronous standby", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).Length > 0);
+        await old.SqlAsync("CREATE TABLE kept AS SELECT 7 AS i");
+        ChaosNode[] others = [.. cluster.Nodes.Where(node => node != old)];
+        foreach (ChaosNode other in others)
+        {
+            cluster.Network.Cut(old.Number, other.Number);
+            cluster.Network.Cut(other.Number, old.Number);
+        }
+
+        await Wait.UntilAsync("another primary", async () => await others[0].IsPrimaryAsync() || await others[1].IsPrimaryAsync());
+        Assert.False(await old.IsPrimaryAsync());
+
+        await Wait.UntilAsync("the former primary to serve reads", async () => await old.TrySqlAsync("SELECT i FROM kept WHERE pg_is_in_recovery()") is 7);
+        cluster.Network.Heal();
+        await cluster.WholeAsync();
+    });
+
+    [Fact]
+    public async Task Standby_leader_that_alone_cannot_reach_the_remote_primary_is_replaced()
+    {
+        await using var sites = new TwoSites(new() { Witness = true, Synchronous = false }, hasSlots: false, static _ => { });
+        await sites.Writer.RunAsync(() => sites.Follower.RunAsync(async () =>
+        {
+            await sites.FormAsync();
+            ChaosNode primary = await sites.Writer.PrimaryAsync(), old = await Wait.ForAsync("a standby leader", sites.Follower.FindLeaderAsync);
+            foreach (ChaosNode other in sites.Writer.DataNodes)
+                Shell.Run("nsenter", sites.Follower.Network.Inside(old.Number, "ip", "route", "add", "blackhole", other.Address));
+
+            await Wait.UntilAsync("another standby leader", async () => await sites.Follower.FindLeaderAsync() is { } leader && leader != old);
+            await primary.SqlAsync("CREATE TABLE later AS SELECT 7 AS i");
+            await Wait.UntilAsync("the row to arrive at the former standby leader", async () => await old.TrySqlAsync("SELECT i FROM later") is 7);
+        }));
+    }
+}

@@ -1,0 +1,81 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>A standby leader that cannot connect to the remote primary.</summary>
+public sealed class RemoteOutageTests
+{
+    private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
+    private static readonly StandbyServer CutOff = new(new(1), new(2000), new(2000), RemotePrimary.Name, false, []);
+    private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
+    private RemoteOutage? outage;
+    private long nowMs = 100_000;
+
+    public RemoteOutageTests()
+    {
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(2000)));
+        cluster.Renew(2000);
+        cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
+        CannotReach(A);
+    }
+
+    private void CannotReach(params NodeName[] names)
+    {
+        foreach (NodeName name in names) cluster.Accept(new TouchMember(name, cluster.State.Members[name].Report with { CannotReachRemote = true }));
+    }
+
+    private Decision After(int seconds, ServerView server)
+    {
+        NodeView? view = null;
+        for (int i = 0; i <= seconds; i++)
+        {
+            nowMs += 1000;
+            view = TestCluster.Marked(TestCluster.Holding(cluster.View(A, server) with { NowMs = nowMs, LeaseAtMs = nowMs })) with { MayBeWritable = false };
+            outage = RemoteOutage.Observe(outage, view);
+        }
+        return NodeDecisions.Decide(view! with { RemoteOutage = outage });
+    }
+
+    [Fact]
+    public void Leadership_goes_to_the_member_that_reaches_the_remote_primary()
+    {
+        CannotReach(B);
+        Assert.Equal("standby.cut-off", After(10, CutOff).Rule.Id);
+        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(After(5, CutOff).Effects));
+        ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(After(0, new ServerStopped()).Effects)).Command;
+        Assert.Equal((VacancyReason.Stalled, C), (release.Reason, release.Candidate));
+    }
+
+    [Fact]
+    public void Leadership_stays_when_no_member_reaches_the_remote_primary()
+    {
+        CannotReach(B, C);
+        Assert.IsType<LookAtRemote>(Assert.Single(After(60, CutOff).Effects));
+    }
+
+    [Theory]
+    [InlineData("""{"primary_stall_timeout":0}""")]
+    [InlineData("""{"pause":true}""")]
+    public void Operator_can_keep_the_standby_leader(string patch)
+    {
+        cluster.Accept(new PatchConfig(patch, 0));
+        Assert.True(After(60, CutOff) is { Rule.Id: "standby.cut-off", Effects: [LookAtRemote] });
+    }
+
+    [Fact]
+    public void Other_members_count_as_cut_off_until_the_remote_primary_has_answered_them()
+    {
+        NodeView member = TestCluster.Marked(cluster.View(B, CutOff with { Upstream = A, IsStreaming = true }) with { NowMs = nowMs });
+        Assert.True(RemoteOutage.CannotReachRemote(member));
+        Assert.IsType<LookAtRemote>(Assert.Single(NodeDecisions.Decide(member).Effects));
+        var sight = new RemoteSight(TestCluster.SystemIdentifier, new(1), new(2500), [], true, cluster.Lease.Epoch, nowMs);
+        Assert.False(RemoteOutage.CannotReachRemote(member with { Remote = sight }));
+    }
+}
