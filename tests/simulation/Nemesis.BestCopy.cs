@@ -33,9 +33,10 @@ internal sealed partial class Nemesis
             ClusterState state = world.Log.State;
             // A snapshot that is newer than the member's last report in the log is a documented limit.
             if (over || !node.HostUp || state.Leadership is not Led || state.Members.GetValueOrDefault(node.Name)?.HighWater?.IsMissedBy(end) != true) return;
-            // Without any copy of the last promotion the cluster has to be adopted anew, which the simulation leaves out.
+            // Without any copy of the last promotion the cluster has to be adopted anew, which the simulation leaves out. The timeline number alone does
+            // not prove a copy: an unrecorded promotion may have had the same.
             bool HasPromotion(SimNode other) => other != node && other is { HasPostgres: true, Pg: { HasData: true, IsPromotedByHand: false } }
-                && other.Pg.Wal.Timeline == state.LatestPromotion!.Timeline;
+                && other.Pg.Wal.Timeline == state.LatestPromotion!.Timeline && other.Pg.FollowMark?.IsFor(state.LatestPromotion) == true;
             if (end.Timeline < state.LatestPromotion!.Timeline && !world.Nodes.Exists(HasPromotion)) return;
             Say($"{node.Name} comes back from a snapshot that ends at {end}");
             Crash(node, world.Rng.Between(100, 4000));
