@@ -188,7 +188,8 @@ public static class Situations
             if ((Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null)
                 reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
         }
-        if (current.Length == 0 && vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted))
+        if (current.Length == 0 && (vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted)
+            || (state.Members.Keys.All(vacancy.Declines.ContainsKey) && state.Members.Values.Any(static member => member.Report.IsReverted))))
         {
             reasons.Add("no candidate contains the last promotion. If no other copy will come back, 'patroni-raft remove' makes the cluster forget its "
                 + "history, and the remaining data is adopted; see docs/data-protection.md");
