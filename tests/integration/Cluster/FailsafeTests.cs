@@ -41,7 +41,8 @@ public sealed class FailsafeTests
 
         await CutAsync(cluster, primary, replicas);
         replicas[0].SignalAgent(ProcessControl.SigStop);
-        await Wait.UntilAsync("the primary to end", async () => !await primary.IsPrimaryAsync() && primary.PostgresProcesses.Count == 0);
+        await Wait.UntilAsync("the primary to be read-only", async () => await primary.TrySqlAsync("SELECT pg_is_in_recovery()") is true);
+        Assert.False(await primary.IsPrimaryAsync());
         Assert.False(await replicas[1].IsPrimaryAsync());
         replicas[0].SignalAgent(ProcessControl.SigCont);
         foreach (TestNode node in cluster.Nodes) node.RaftProxy!.Cut(false);
