@@ -34,6 +34,7 @@ public sealed partial class ActionExecutor
         long endsMs = BootClock.NowMs + (long)patience.TotalMilliseconds;
         ServerConfiguration files = instance.Configuration;
         instance.Former = null;
+        instance.Recovery.Configured(withoutArchive: role is ConfiguredRole.Standby { WithoutArchive: true });
         (ActionOutcome outcome, bool gaveUp) = await StartOnceAsync(files, mode, epoch, role, patience, cancellation);
         if (outcome.Failure is not { } failure || !gaveUp || cancellation.IsCancellationRequested || WhyNotOurs() is not null) return outcome;
         FormerStart? used = null;
@@ -96,8 +97,16 @@ public sealed partial class ActionExecutor
             TimeSpan left = TimeSpan.FromMilliseconds(Math.Max(0, endsMs - BootClock.NowMs));
             bool isLast = mode == LaunchMode.Primary || left <= LeadershipPoll;
             StartProgress progress = await instance.Controller.WaitReadyAsync(postmaster, isLast ? left : LeadershipPoll, cancellation);
-            if (isLast || progress is not StartProgress.StillStarting || Leadership() != before) return progress;
+            if (isLast || progress is not StartProgress.StillStarting || Leadership() != before || IsAtStandstill(postmaster)) return progress;
         }
+    }
+
+    /// <summary>Whether more waiting cannot help a standby: its <c>restore_command</c> hangs, or it has no upstream and nothing left to replay.</summary>
+    private bool IsAtStandstill(Postmaster postmaster)
+    {
+        if (CurrentState?.Invoke() is not { } state) return false;
+        RecoveryView recovery = instance.Recovery.Look(postmaster, instance.Settings.DataDir).View;
+        return recovery.RestoreHangs(state.Settings) || (recovery.IsIdle && instance.Configuration.HasNoUpstream());
     }
 
     private async Task<ActionOutcome> StartStandbyAsync(StartStandbyAction start, ActionContext context, CancellationToken cancellation)

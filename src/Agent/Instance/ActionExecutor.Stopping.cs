@@ -13,6 +13,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// <content>Stops PostgreSQL, for good, for a heir, or to start it again.</content>
 public sealed partial class ActionExecutor
 {
+    private static readonly TimeSpan HungStopLimit = TimeSpan.FromSeconds(5);
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
 
     /// <summary>
@@ -80,9 +81,13 @@ public sealed partial class ActionExecutor
             && FeedSlots.Transferable(context.State.Settings, primary.Slots, primary.MajorVersion) is { IsEmpty: false } feeds
             ? await instance.Commands.ReadConsumersAsync(feeds, FeedPatience, cancellation)
             : [];
+        IReadOnlyCollection<int> everyConsumer = context.Status is { InRecovery: false, HasLogicalWal: true }
+            ? await instance.Commands.ReadConsumersAsync(null, FeedPatience, cancellation)
+            : [];
         Task<StopResult> stop = instance.Controller.StopAsync(StopMode.Fast, patience, cancellation);
         bool guards = instance.Settings.GuardsFeeds && context.Status is { InRecovery: false, MajorVersion: >= FeedSlots.CopyingMajor };
         Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, consumers, guards) : Task.CompletedTask;
+        if (everyConsumer.Count > 0) release = Task.WhenAll(release, EndLateConsumersAsync(stop, everyConsumer, context));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
             (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None);
@@ -115,6 +120,17 @@ public sealed partial class ActionExecutor
         }
     }
 
+    /// <summary>
+    /// A slot that the cluster does not manage stays behind on this server, so its consumer gets more time to read the last changes. PostgreSQL writes no
+    /// shutdown checkpoint before the consumer has confirmed them, and no client can commit meanwhile.
+    /// </summary>
+    private async Task EndLateConsumersAsync(Task stop, IReadOnlyCollection<int> consumers, ActionContext context)
+    {
+        TimeSpan patience = TimeSpan.FromMilliseconds(Math.Min(context.State.Settings.TtlMs, instance.Settings.PgCtlTimeout.TotalMilliseconds) / 2);
+        if (await Task.WhenAny(stop, Task.Delay(patience, CancellationToken.None)) == stop) return;
+        if (instance.Controller.EndProcesses(consumers) is > 0 and var ended) LogSentAway(ended);
+    }
+
     /// <summary>For whom change feeds wait. Neither a start nor a promotion fails for it.</summary>
     private void WriteAwaited(ImmutableSortedSet<string> slots)
     {
@@ -131,7 +147,8 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> RestartAsync(RestartAction action, ActionContext context, CancellationToken cancellation)
     {
         if (context.Status is not null) await instance.Configuration.KeepRunningAsync(instance.Commands, QueryLimit, cancellation);
-        ActionOutcome stop = await StopAsync(action.AsPrimaryUnder is not null, context, cancellation);
+        // A command that hangs may ignore the signal of a clean stop too.
+        ActionOutcome stop = await StopAsync(action.AsPrimaryUnder is not null, context, cancellation, limit: action.WithoutArchive ? HungStopLimit : null);
         if (instance.Controller.VerifyStopped() is not { } proof) return stop;
         if (context.Status is { InRecovery: true } standby && !instance.Settings.CopiesLogicalSlots)
             foreach (ReplicationSlot slot in standby.Slots.Where(static slot => slot.IsSynced)) SlotDirectories.Remove(instance.Settings, proof, slot.Name);
@@ -142,6 +159,7 @@ public sealed partial class ActionExecutor
         ActionContext present = OfPresentLife(context);
         if (action.Upstream is not null && present.Incarnation != context.Incarnation)
             Note(FollowMarkFile.Read(instance.Settings.DataDir, self, context.Incarnation), present);
-        return await StartAsync(LaunchMode.Standby, Epoch.None, await StandbyAsync(action.Upstream, context, cancellation), patience, cancellation);
+        ConfiguredRole.Standby role = await StandbyAsync(action.Upstream, context, cancellation);
+        return await StartAsync(LaunchMode.Standby, Epoch.None, role with { WithoutArchive = action.WithoutArchive }, patience, cancellation);
     }
 }

@@ -9,7 +9,6 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -266,32 +265,6 @@ public sealed partial class ActionExecutor(
         if (mark is not null) FollowMarkFile.Write(instance.Settings.DataDir, mark, self, context.Incarnation);
     }
 
-    private async Task<ActionOutcome> PromoteAsync(PromoteAction action, ActionContext context, CancellationToken cancellation)
-    {
-        progress("promoting");
-        TimeSpan limit = StartLimit(context);
-        if (await HookCommand.RunAsync(instance.Settings.PrePromote, limit, cancellation) is { } failure)
-            return new($"pre_promote failed: {failure}");
-        // Consumers that come at once get nothing that only this node has.
-        if (instance.Settings.GuardsFeeds && context.Status is { MajorVersion: >= FeedSlots.CopyingMajor })
-        {
-            WriteAwaited(context.FeedStandbys);
-            instance.Controller.Reload();
-        }
-        if (!permits(action.Epoch)) return new($"the lease of epoch {action.Epoch} ended before the promotion was ordered");
-        // First: what is left of another group would take the mark of this promotion along when it goes.
-        DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
-        var mark = new PromotionMarkFile(action.Epoch, context.Timeline, self, context.Incarnation);
-        if (instance.Controller.Promote(mark) is SignalResult.Refused refused) return new(refused.Reason);
-        Task<PromotionOutcome?> promotion = instance.Commands.WaitPromotedAsync(limit, cancellation);
-        // A promotion may wait for a process that sleeps.
-        while (await Task.WhenAny(promotion, Task.Delay(SummarizerPause, CancellationToken.None)) != promotion)
-            if (!instance.Controller.WakeSummarizer()) break;
-        return await promotion is null
-            ? new($"PostgreSQL did not leave recovery within {limit.TotalSeconds:0.#} s")
-            : ActionOutcome.Ok;
-    }
-
     /// <summary>
     /// Writes the configuration for the role that the instance has, and tells it, also when nothing is written: certificates, included files and those that
     /// people write may be others under the same names. Neither needs an answer of PostgreSQL: without one it is written for the role that the files tell of.
@@ -330,6 +303,7 @@ public sealed partial class ActionExecutor(
         ConfiguredRole.Standby role = await StandbyAsync(upstream, context, cancellation);
         ConfigurationWrite write = await instance.Configuration.WriteAsync(role with { HasLogicalWal = status.HasLogicalWal }, status.MajorVersion,
             cancellation);
+        if (write is ConfigurationWrite.Written) instance.Recovery.Configured(withoutArchive: false);
         if (write is ConfigurationWrite.Written { UpstreamNeedsRestart: true })
             return await RestartAsync(new(null, upstream), context, cancellation);
         return Apply(write, tellAgain);

@@ -75,13 +75,14 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     {
         int failures = 0;
         long failingSinceMs = 0;
+        var recovery = new RecoveryObserver(instance, directory);
         while (!cancellation.IsCancellationRequested)
         {
             TimeSpan pause = interval();
             long number = actionNumber();
             try
             {
-                Observation seen = await LookAsync(number, cancellation);
+                Observation seen = await recovery.CompleteAsync(await LookAsync(number, cancellation), cancellation);
                 directory.KeepMark();
                 publish(Marked(seen));
                 failures = 0;

@@ -32,6 +32,9 @@ public sealed class LocalInstance : IAsyncDisposable
     /// <summary>Launches, promotes, stops and kills.</summary>
     public InstanceController Controller { get; }
 
+    /// <summary>Watches recovery without SQL.</summary>
+    public RecoveryMonitor Recovery { get; } = new();
+
     /// <summary>Settings in force.</summary>
     public PostgresSettings Settings => parts.Settings;
 

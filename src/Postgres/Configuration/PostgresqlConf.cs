@@ -128,6 +128,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
             result["sync_replication_slots"] = role is ConfiguredRole.Standby { Upstream.Address.Host.Length: > 0, HasLogicalWal: true } ? "on" : "off";
         if (upstream is not null)
             foreach ((string name, string value) in upstream.RecoveryConf) result[name] = value;
+        if (role is ConfiguredRole.Standby { WithoutArchive: true }) result["restore_command"] = "";
         return result;
     }
 

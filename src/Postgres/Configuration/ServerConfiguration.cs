@@ -108,6 +108,10 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
         return new ServerConfiguration(written) { own = this.own, automatic = automatic }.Write(role, majorVersion);
     }
 
+    /// <summary>Whether the files that the agent wrote configure a standby that streams from nowhere.</summary>
+    public bool HasNoUpstream() => DurableFile.ReadOrNull(ConfigurationFile) is { } text && text.StartsWith(Header, StringComparison.Ordinal)
+        && conf.RoleIn(text) is ConfiguredRole.Standby { Upstream: null };
+
     /// <summary>Whether people changed their files since lines of them were left out; reads them.</summary>
     public bool HaveUserFilesChanged() =>
         (this.own is { LeftOut.IsEmpty: false } own && UserFileTrial.Read(files.Own) != own.Text)

@@ -52,6 +52,10 @@ public sealed class SynchronousNames(PostgresSettings settings)
     /// <param name="value">A value.</param>
     public bool MakesCommitsWait(string value) => value.Length > 0 && DurableFile.ReadOrNull(FilePath) == Text(value, true);
 
+    /// <summary>Whether the value is proven, and postgresql.auto.conf does not overrule it.</summary>
+    public bool AreOnly(string value) => MakesCommitsWait(value)
+        && DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "postgresql.auto.conf"))?.Contains(Parameter, StringComparison.OrdinalIgnoreCase) != true;
+
     /// <summary>Writes a value, or null for the user's own, and takes what would overrule it out of postgresql.auto.conf.</summary>
     /// <param name="value">The value.</param>
     /// <param name="isProven">Whether every process was seen to have it.</param>

@@ -2,6 +2,14 @@ using System.Text.RegularExpressions;
 
 namespace Patroni.Raft.Postgres.Processes;
 
+/// <summary>What a startup process is doing.</summary>
+/// <param name="Pid">Its process id.</param>
+/// <param name="Title">Its title.</param>
+/// <param name="Ticks">The processor time that it has used, in clock ticks.</param>
+/// <param name="IsWaiting">Whether it sleeps or is stopped. A process that waits for a disk or a processor is working.</param>
+/// <param name="Child">The command that it runs; 0 for none.</param>
+internal sealed record StartupActivity(int Pid, string Title, long Ticks, bool IsWaiting, int Child);
+
 /// <summary>PostgreSQL's startup process, which recovers and lets nobody in meanwhile: it is known by its title.</summary>
 internal static partial class StartupProcess
 {
@@ -13,7 +21,10 @@ internal static partial class StartupProcess
     /// changes. Null when there is none.
     /// </summary>
     /// <param name="postmaster">Whose it is.</param>
-    internal static (string Title, long Ticks)? Look(int postmaster)
+    internal static (string Title, long Ticks)? Look(int postmaster) => Activity(postmaster) is { } found ? (found.Title, found.Ticks) : null;
+
+    /// <summary>What the startup process of a postmaster is doing; null when there is none.</summary>
+    internal static StartupActivity? Activity(int postmaster)
     {
         using ProcessTable table = new();
         using PidSet children = new(Children);
@@ -24,7 +35,11 @@ internal static partial class StartupProcess
         {
             if (ProcFs.CommandLineOf(children[i]) is not { } title || !HasTitle(title)) continue;
             int length = table.Stat(children[i], stat);
-            return (title, length > 0 ? ProcessTable.TicksIn(stat[..length]) : 0);
+            if (length <= 0) return null;
+            using PidSet commands = new(Children);
+            _ = table.Family(children[i], commands);
+            return new(children[i], title, ProcessTable.TicksIn(stat[..length]), ProcessTable.StateIn(stat[..length]) is 'S' or 'T',
+                commands.Count > 0 ? commands[0] : 0);
         }
         return null;
     }

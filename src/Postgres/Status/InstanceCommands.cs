@@ -110,10 +110,10 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
     /// Process ids of the server processes that serve the consumers of logical slots, or will in a moment: a standby's is connected to no database. None when
     /// PostgreSQL does not answer.
     /// </summary>
-    /// <param name="slots">Names of the slots; who reads from another logical one is not meant.</param>
+    /// <param name="slots">Names of the slots, or null for all logical slots.</param>
     /// <param name="limit">Longest time to wait.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public async Task<IReadOnlyCollection<int>> ReadConsumersAsync(IReadOnlyCollection<string> slots, TimeSpan limit, CancellationToken cancellation)
+    public async Task<IReadOnlyCollection<int>> ReadConsumersAsync(IReadOnlyCollection<string>? slots, TimeSpan limit, CancellationToken cancellation)
     {
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(limit);
@@ -122,9 +122,10 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
             await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
             await using NpgsqlCommand command = new("""
                 SELECT pid FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walsender' AND datid IS NOT NULL
-                AND NOT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE active_pid = pid AND slot_name::text <> ALL (pg_catalog.string_to_array($1, ',')))
+                AND ($1 = '*' OR NOT EXISTS (
+                  SELECT FROM pg_catalog.pg_replication_slots WHERE active_pid = pid AND slot_name::text <> ALL (pg_catalog.string_to_array($1, ','))))
                 """, connection);
-            command.Parameters.Add(new() { Value = string.Join(',', slots) });
+            command.Parameters.Add(new() { Value = slots is null ? "*" : string.Join(',', slots) });
             await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
             List<int> found = [];
             while (await reader.ReadAsync(timeout.Token)) found.Add(reader.GetInt32(0));

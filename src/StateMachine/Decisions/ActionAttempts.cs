@@ -22,6 +22,9 @@ public sealed record ActionAttempts(ImmutableSortedDictionary<ActionKind, Failed
     /// <summary>The longest pause before a start is tried again: what keeps it down is often put right within it.</summary>
     public const long LongestStartMs = 30_000;
 
+    /// <summary>The longest pause before a member whose promotion failed is a candidate again. It may be the only one.</summary>
+    public const long LongestPromotionMs = 15_000;
+
     /// <summary>A server that ends within this time after a start that succeeded has not started to any purpose.</summary>
     public const long SettledMs = 60_000;
 
@@ -29,6 +32,8 @@ public sealed record ActionAttempts(ImmutableSortedDictionary<ActionKind, Failed
     public static ActionAttempts None { get; } = new(ImmutableSortedDictionary<ActionKind, FailedAttempts>.Empty);
 
     private (ActionKind Kind, long EndedMs)? Started { get; init; }
+
+    private ActionResult? Promoted { get; init; }
 
     /// <summary>Takes note of an action that ended.</summary>
     public ActionAttempts Observe(ActionResult ended)
@@ -40,6 +45,13 @@ public sealed record ActionAttempts(ImmutableSortedDictionary<ActionKind, Failed
         ActionAttempts next = again
             ? Note(ended, "PostgreSQL ended by itself soon after it had started; its log says why")
             : this with { Failed = Failed.Remove(ended.Kind) };
+        // A promotion is repeated under one epoch only if PostgreSQL ended before the promotion was recorded.
+        if (ended.Kind == ActionKind.Promote)
+        {
+            if (Promoted is { } last && ended.EndedMs - last.EndedMs < SettledMs)
+                next = last.Context == ended.Context ? Note(ended, "PostgreSQL ended by itself right after its promotion; its log says why") : this;
+            next = next with { Promoted = ended };
+        }
         // A server that came up, or a whole copy, leaves behind what stood in its way.
         if (ended.Kind is ActionKind.StartStandby or ActionKind.StartPrimary or ActionKind.Promote or ActionKind.Clone)
             next = next with { Failed = next.Failed.RemoveRange([ActionKind.Rewind, ActionKind.RemoveData, ActionKind.Initialize]) };
@@ -54,6 +66,7 @@ public sealed record ActionAttempts(ImmutableSortedDictionary<ActionKind, Failed
     /// <param name="loopWaitMs"><c>loop_wait</c>.</param>
     public static long PauseMs(ActionKind kind, int count, long loopWaitMs)
     {
+        if (kind is ActionKind.Promote) return Math.Min(LongestPromotionMs, 1000L << Math.Clamp(count - 1, 0, 16));
         long first = Math.Max(loopWaitMs, 1000);
         // What only tells a running server something costs nothing, and is wanted as soon as it answers.
         if (kind is ActionKind.Follow or ActionKind.Restart or ActionKind.Stop) return first;

@@ -179,6 +179,10 @@ public sealed record StartStandbyAction(NodeName? Upstream) : NodeAction
 /// <param name="Epoch">The leadership that permits it.</param>
 public sealed record PromoteAction(Epoch Epoch) : NodeAction
 {
+    /// <summary>The timeline of a standby that is not open for SQL; null when PostgreSQL reported its timeline.</summary>
+    public TimelineId? From { get; init; }
+    /// <summary>Whether PostgreSQL must first be started with synchronous standby names that make every commit wait.</summary>
+    public bool BlocksCommits { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Promote;
     /// <inheritdoc/>
@@ -222,6 +226,8 @@ public sealed record RestartAction(Epoch? AsPrimaryUnder, NodeName? Upstream) : 
     public long? TimeoutMs { get; init; }
     /// <summary>Whether the primary comes back with the data that were restored beside its own.</summary>
     public bool TakesRestored { get; init; }
+    /// <summary>Whether the standby comes back without its <c>restore_command</c>, until its configuration is written again.</summary>
+    public bool WithoutArchive { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Restart;
     /// <inheritdoc/>

@@ -11,14 +11,15 @@ public static partial class NodeDecisions
     private static Decision WhenVacant(NodeView view, Vacancy vacancy)
     {
         // Who may not lead and stands all the same says what it has, and cannot win.
-        int priority = WhyUnprotected(view) is null ? view.Traits.FailoverPriority : 0;
+        int priority = WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? view.Traits.FailoverPriority : 0;
         if (vacancy.Stands.TryGetValue(view.Self, out Stand? stand))
         {
             bool mayLead = priority > 0, couldLead = stand.FailoverPriority > 0;
             if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
                 return Decision.Do(NodeRule.ElectionWithdraw, "what this node stood with is no longer true",
                     new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "its WAL is not what it stood with")));
-            return view.Server is StandbyServer { LowLimits: "" } && view.Data is PresentData held && held.Incarnation == stand.Incarnation
+            bool isStandby = view.Server is StandbyServer { LowLimits: "" } || EndWithoutSql(view)?.Lsn == stand.EndOfWal;
+            return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
                 && !view.Disks.IsTroubled && mayLead == couldLead
                 ? Decision.Wait(NodeRule.ElectionStood, $"stood for election with {stand.EndOfWal}; waiting for the others")
                 : Decision.Do(NodeRule.ElectionWithdraw, "what this node stood with is no longer true",
@@ -29,6 +30,11 @@ public static partial class NodeDecisions
                         : mayLead ? "it may lead now" : WhyUnprotected(view) ?? "nofailover is set")));
         }
         if (WhyDecline(view) is { } reason) return RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason);
+        if (!IsAsked(view) && WhyPromotionWaits(view) is { } failure)
+        {
+            Decision declined = DeclineOnce(view, vacancy, failure);
+            return declined.Effects.IsEmpty ? Decision.Wait(NodeRule.ElectionPromotionFailed, failure) : declined;
+        }
         if (IsPromised(view))
             return Decision.Wait(NodeRule.FailsafePromised,
                 $"{view.Promise!.Holder} was promised that nobody stands while it is primary without quorum; the replica stays as it is");
@@ -73,11 +79,17 @@ public static partial class NodeDecisions
                         server.History)
                     { Continuity = ContinuityOf(view) }));
             case StandbyServer:
-                return Decision.Wait(NodeRule.ElectionEndUnknown, "the end of the local WAL is not known yet; recovery goes on");
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "the end of the local WAL is not known yet; recovery goes on");
+            case ServerStarting starting:
+                return StandWithoutSql(view, vacancy, starting, priority);
             default:
-                return Decision.Wait(NodeRule.ElectionRecovering, "PostgreSQL is not ready to stand for election");
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready to stand for election");
         }
     }
+
+    /// <summary>A member whose promotion failed stays out of elections for a while, so that slower candidates get their turn.</summary>
+    private static string? WhyPromotionWaits(NodeView view) =>
+        TooSoon(view, ActionKind.Promote) ? $"its last promotion failed: {WhyLater(view, ActionKind.Promote)}" : null;
 
     private static DataContinuity ContinuityOf(NodeView view) =>
         view.MissingWal is not null ? DataContinuity.Reverted

@@ -58,6 +58,10 @@ public static partial class NodeDecisions
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting when view.Data is PresentData { IsStandby: true } data && WhenStuck(view, led, starting, data) is { } decision => decision,
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
+            ServerStarting starting when view.NowMs - starting.SinceMs >= LongStartMs => Decision.Wait(NodeRule.FollowStartOverdue,
+                starting.Recovery.IsIdle
+                    ? "PostgreSQL is not open for SQL and waits for WAL; it may need a transaction with many subtransactions on the primary to end. See its log"
+                    : "PostgreSQL has been starting for more than a minute; see its log for the progress of recovery"),
             _ => Decision.Wait(NodeRule.FollowStarting, "waiting for PostgreSQL to start"),
         };
     }
@@ -92,9 +96,18 @@ public static partial class NodeDecisions
     /// </summary>
     private static Decision? WhenStuck(NodeView view, Led led, ServerStarting starting, PresentData data)
     {
-        if (!data.NeverConsistent && view.NowMs - starting.SinceMs < LongStartMs) return null;
-        if (WhyDiverged(view.State, data) is { } reason) return Diverged(view, led, $"{reason}, so it never becomes consistent");
-        return view.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || TooSoon(view, ActionKind.Stop)
+        bool isLate = data.NeverConsistent || view.NowMs - starting.SinceMs >= LongStartMs;
+        if (!isLate && !starting.Recovery.IsIdle && !RestoreHangs(view)) return null;
+        if (isLate && WhyDiverged(view.State, data) is { } reason) return Diverged(view, led, $"{reason}, so it never becomes consistent");
+        bool stays = view.State.Settings.Pause || TooSoon(view, ActionKind.Stop);
+        if (view.FollowMark?.IsFor(led.Promotion) == true)
+        {
+            return starting.Recovery.IsIdle && IsLongWithoutArchive(view) && !stays
+                ? Decision.Do(NodeRule.FollowResumeArchive, "streaming did not help; PostgreSQL is restarted with its restore_command",
+                    new RunAction(new StopAction(false)))
+                : WhenRestoreHangs(view, Upstream(view, led.Lease.Holder));
+        }
+        return stays
             ? null
             : Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
                 new RunAction(new StopAction(false)));
@@ -229,7 +242,10 @@ public static partial class NodeDecisions
         }
         if (GrowsOld(view.State, view.FollowMark!) && !TooSoon(view, ActionKind.Follow))
             return Decision.Do(NodeRule.FollowMark, $"following {followed}; the mark of what it follows is written anew", Repoint());
-        return Follows(view, led, standby, upstream);
+        bool needsArchive = standby.IsStreaming || upstream is null || standby.MissingSegment.Length > 0 || IsLongWithoutArchive(view);
+        if (standby.Recovery.WithoutArchiveSinceMs is not null && needsArchive && !TooSoon(view, ActionKind.Follow))
+            return Decision.Do(NodeRule.FollowResumeArchive, $"following {followed}; PostgreSQL gets its restore_command back", Repoint());
+        return WhenRestoreHangs(view, upstream) ?? Follows(view, led, standby, upstream);
 
         RunAction Repoint() => new(new FollowAction(upstream) { Mark = FollowMark.Of(latest, view.State) });
     }

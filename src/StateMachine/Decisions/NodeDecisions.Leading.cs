@@ -55,17 +55,20 @@ public static partial class NodeDecisions
     private static Decision WhenElected(NodeView view, LeaderLease lease)
     {
         bool created = view.State.Lineage.IsEmpty && view.Data is PresentData { IsStandby: false };
+        if (BypassArchive(view, null) is { } bypass) return bypass;
         switch (view.Server)
         {
             case ServerStopped
                 when FailedHere(view, ActionKind.StartPrimary) || FailedHere(view, ActionKind.StartStandby) || FailedHere(view, ActionKind.Promote):
                 return Release(view, lease, VacancyReason.PromotionFailed, view.LastAction!.Reason);
+            case ServerStopped when (FailedUnder(view, ActionKind.Promote) ?? FailedUnder(view, ActionKind.StartStandby)) is { } repeated:
+                return Release(view, lease, VacancyReason.PromotionFailed, repeated.Reason);
             case ServerStopped when created:
                 return Decision.Do(NodeRule.LeaderStartNew, "starting the new cluster's first primary", new RunAction(new StartPrimaryAction(lease.Epoch)));
             case ServerStopped:
                 return Decision.Do(NodeRule.LeaderStartToPromote, "PostgreSQL stopped before its promotion; it starts as a standby",
                     new RunAction(new StartStandbyAction(null)));
-            case StandbyServer when FailedHere(view, ActionKind.Promote):
+            case StandbyServer or ServerStarting when FailedHere(view, ActionKind.Promote):
                 return GiveUpPromotion(view);
             case StandbyServer { LowLimits.Length: > 0 } low when !FailedHere(view, ActionKind.Restart):
                 return Decision.Do(NodeRule.LeaderLowLimits, $"{WhyReplayWaits(low)}; PostgreSQL is restarted with the primary's values before its promotion",
@@ -73,11 +76,13 @@ public static partial class NodeDecisions
             case StandbyServer late when ApplyFirst(view, late) is { } before:
                 return before;
             case StandbyServer when PrepareSynchronous(view, lease) is { } first:
-                return first;
+                return first.Rule == NodeRule.LeaderSyncNames && IsWinnerOverdue(view) ? GiveUpNames(view, first) : first;
             case StandbyServer:
                 return Decision.Do(NodeRule.LeaderPromote, $"promoted itself to leader under epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
             case PrimaryServer primary:
                 return ReportPromotion(view, lease, primary);
+            case ServerStarting when !IsPromotedHere(view) && EndWithoutSql(view) is { } end:
+                return PromoteWithoutSql(view, lease, end);
             case ServerStarting starting when IsOverdue(view, starting.SinceMs):
                 return GiveUpStart(view, NotStarted(view));
             // A promotion that cannot be reported makes nobody a primary.
@@ -93,6 +98,19 @@ public static partial class NodeDecisions
                 return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
     }
+
+    /// <summary>The failures of an action under the leadership in force, including a success after which PostgreSQL ended by itself.</summary>
+    private static FailedAttempts? FailedUnder(NodeView view, ActionKind kind) =>
+        AttemptsOf(view, kind) is { } failed && failed.Context == ContextOf(view.State) ? failed : null;
+
+    /// <summary>Whether the vacancy began more than a ttl ago, and its winner could not set the synchronous standby names.</summary>
+    private static bool IsWinnerOverdue(NodeView view) => view.Sync.Failure.Length > 0 && view.NowMs - view.VacancyAtMs > view.State.Settings.TtlMs;
+
+    private static bool IsPromotedHere(NodeView view) => view.LastAction is { Kind: ActionKind.Promote } last && last.Context == ContextOf(view.State);
+
+    private static Decision GiveUpNames(NodeView view, Decision retry) => SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)
+        ? GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Sync.Failure}")
+        : retry with { Rule = NodeRule.LeaderStartOverdue };
 
     private static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
     {

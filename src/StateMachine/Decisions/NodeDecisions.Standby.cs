@@ -84,6 +84,10 @@ public static partial class NodeDecisions
         {
             ServerStopped => StartStandbyLeader(view, lease, led),
             StandbyServer standby => KeepStandbyLeader(view, led, standby),
+            ServerStarting { Recovery.IsIdle: true } when view.IsDetached && MayFollowRemote(view) && !view.State.Settings.Pause
+                && !TooSoon(view, ActionKind.Stop) =>
+                Decision.Do(NodeRule.FollowStuck, "PostgreSQL needs more WAL before it opens for SQL; it is restarted to follow the remote primary",
+                    new RunAction(new StopAction(false))),
             ServerStarting starting when IsOverdue(view, starting.SinceMs) => GiveUpStart(view, NotStarted(view)),
             ServerUnresponsive when IsHung(view) =>
                 Decision.Wait(NodeRule.LeaderUnresponsive, $"{HungReason}; it stays standby leader as long as the lease is renewed: restart it, or switch over"),
@@ -108,12 +112,14 @@ public static partial class NodeDecisions
         if (FailedHere(view, ActionKind.StartStandby) || FailedHere(view, ActionKind.StartPrimary))
             return Release(view, lease, VacancyReason.StartFailed, $"PostgreSQL of {view.Self} does not start: {view.LastAction!.Reason}");
         bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop or ActionKind.Rewind, Succeeded: true };
-        NodeName? upstream = !HasTwin(view) && AwaitNewTimeline(view, NewestTimeline(view.Data, view.Server)) is null ? RemotePrimary.Name : null;
+        NodeName? upstream = MayFollowRemote(view) ? RemotePrimary.Name : null;
         return view.State.Settings.Pause && !stoppedHere && led is not null
             ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused")
             : Decision.Do(NodeRule.StandbyStart, $"starting as standby leader{(upstream is null ? "" : ", which follows the remote primary")}",
                 new RunAction(new StartStandbyAction(upstream) { Mark = led is null ? null : FollowMark.Of(led.Promotion, view.State) }));
     }
+
+    private static bool MayFollowRemote(NodeView view) => !HasTwin(view) && AwaitNewTimeline(view, NewestTimeline(view.Data, view.Server)) is null;
 
     private static Decision KeepStandbyLeader(NodeView view, Led? led, StandbyServer standby)
     {
@@ -224,8 +230,8 @@ public static partial class NodeDecisions
             StandbyServer standby => KeepInStandbyCluster(view, led, standby),
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting
-                when view.NowMs - starting.SinceMs >= LongStartMs && view.FollowMark?.IsFor(led.Promotion) != true && !view.State.Settings.Pause
-                    && !TooSoon(view, ActionKind.Stop) =>
+                when (starting.Recovery.IsIdle || view.NowMs - starting.SinceMs >= LongStartMs) && view.FollowMark?.IsFor(led.Promotion) != true
+                    && !view.State.Settings.Pause && !TooSoon(view, ActionKind.Stop) =>
                 Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),

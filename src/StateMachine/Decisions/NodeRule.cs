@@ -37,12 +37,14 @@ public sealed class NodeRule
     internal static readonly NodeRule DataUnusable = new("data.unusable", RuleKind.Trouble);
     internal static readonly NodeRule DemotionArchive = new("demotion.archive", RuleKind.Trouble);
     internal static readonly NodeRule DemotionStopFailed = new("demotion.stop-failed", RuleKind.Trouble);
+    internal static readonly NodeRule ElectionPromotionFailed = new("election.promotion-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowCloneFailed = new("follow.clone-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowDetachFirst = new("follow.detach-first", RuleKind.Trouble);
     internal static readonly NodeRule FollowLowLimits = new("follow.low-limits", RuleKind.Trouble);
     internal static readonly NodeRule FollowNoArchive = new("follow.no-archive", RuleKind.Trouble);
     internal static readonly NodeRule FollowRepointFailed = new("follow.repoint-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowStartFailed = new("follow.start-failed", RuleKind.Trouble);
+    internal static readonly NodeRule FollowStartOverdue = new("follow.start-overdue", RuleKind.Trouble);
     internal static readonly NodeRule FollowUnrecorded = new("follow.unrecorded", RuleKind.Trouble);
     internal static readonly NodeRule FollowUnresponsive = new("follow.unresponsive", RuleKind.Trouble);
     internal static readonly NodeRule FollowWalRemoved = new("follow.wal-removed", RuleKind.Trouble);
@@ -53,6 +55,8 @@ public sealed class NodeRule
     internal static readonly NodeRule PauseLowLimits = new("pause.low-limits", RuleKind.Trouble);
     internal static readonly NodeRule PauseParallelPrimary = new("pause.parallel-primary", RuleKind.Trouble);
     internal static readonly NodeRule PauseWritableStandby = new("pause.writable-standby", RuleKind.Trouble);
+    internal static readonly NodeRule RecoveryBypassArchive = new("recovery.bypass-archive", RuleKind.Trouble);
+    internal static readonly NodeRule RecoveryRestoreHangs = new("recovery.restore-hangs", RuleKind.Trouble);
     internal static readonly NodeRule RejoinClone = new("rejoin.clone", RuleKind.Trouble);
     internal static readonly NodeRule RejoinDiverged = new("rejoin.diverged", RuleKind.Trouble);
     internal static readonly NodeRule RejoinNoSource = new("rejoin.no-source", RuleKind.Trouble);
@@ -109,6 +113,7 @@ public sealed class NodeRule
     internal static readonly NodeRule FollowRefused = new("follow.refused", RuleKind.Routine);
     internal static readonly NodeRule FollowRefusedRestart = new("follow.refused-restart", RuleKind.Routine);
     internal static readonly NodeRule FollowRepoint = new("follow.repoint", RuleKind.Routine);
+    internal static readonly NodeRule FollowResumeArchive = new("follow.resume-archive", RuleKind.Routine);
     internal static readonly NodeRule FollowStart = new("follow.start", RuleKind.Routine);
     internal static readonly NodeRule FollowStarting = new("follow.starting", RuleKind.Routine);
     internal static readonly NodeRule FollowStuck = new("follow.stuck", RuleKind.Routine);

@@ -7,7 +7,11 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Decisions;
 
 /// <summary>The processes of the instance.</summary>
-public abstract record ServerView;
+public abstract record ServerView
+{
+    /// <summary>What is known of its recovery without SQL.</summary>
+    public RecoveryView Recovery { get; init; } = RecoveryView.None;
+}
 
 /// <summary>No process is left: two successive scans found none.</summary>
 public sealed record ServerStopped : ServerView;

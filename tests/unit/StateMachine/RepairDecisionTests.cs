@@ -113,7 +113,7 @@ public sealed class RepairDecisionTests
         Assert.Equal(
             B, Assert.IsType<StartStandbyAction>(
                 Runs(NodeDecisions.Decide(view with { FollowMark = former, Server = new ServerStopped() }), "follow.start")).Upstream);
-        Assert.Equal("follow.starting", NodeDecisions.Decide(view).Rule);
+        Assert.Equal("follow.start-overdue", NodeDecisions.Decide(view).Rule);
     }
 
     [Fact]

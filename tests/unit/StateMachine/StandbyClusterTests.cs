@@ -506,7 +506,7 @@ public sealed class StandbyClusterTests
         cluster.Accept(new PatchConfig(late, 0));
         cluster.Expire();
         Assert.False(NodeDecisions.AppliesLate(cluster.State));
-        Assert.Equal("election.end-unknown", NodeDecisions.Decide(View(B, Held(B, 1, 2000), behind)).Rule);
+        Assert.Equal("election.end-unknown", NodeDecisions.Decide(View(B, Held(B, 1, 2000), behind) with { VacancyAtMs = Now }).Rule);
     }
 
     /// <summary>A promotion has its time, which the WAL of hours may exceed: killed in the middle, it would begin again and again.</summary>

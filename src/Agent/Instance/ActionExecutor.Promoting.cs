@@ -1,0 +1,87 @@
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Synchronous;
+
+namespace Patroni.Raft.Agent.Instance;
+
+/// <content>Promotes PostgreSQL, and checks that the promotion makes progress.</content>
+public sealed partial class ActionExecutor
+{
+    private const long ShortestStandstillMs = 15_000;
+    private static readonly TimeSpan ExitPatience = TimeSpan.FromSeconds(2);
+
+    private async Task<ActionOutcome> PromoteAsync(PromoteAction action, ActionContext context, CancellationToken cancellation)
+    {
+        progress("promoting");
+        TimeSpan limit = StartLimit(context);
+        if (action.BlocksCommits && await StartBlockedAsync(context, cancellation) is { Failure: not null } unblocked) return unblocked;
+        if (await HookCommand.RunAsync(instance.Settings.PrePromote, limit, cancellation) is { } failure)
+            return new($"pre_promote failed: {failure}");
+        // Consumers that come at once get nothing that only this node has.
+        if (instance.Settings.GuardsFeeds && context.Status is not { MajorVersion: < FeedSlots.CopyingMajor })
+        {
+            WriteAwaited(context.FeedStandbys);
+            instance.Controller.Reload();
+        }
+        if (!permits(action.Epoch)) return new($"the lease of epoch {action.Epoch} ended before the promotion was ordered");
+        // First: what is left of another group would take the mark of this promotion along when it goes.
+        DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
+        var mark = new PromotionMarkFile(action.Epoch, action.From ?? context.Timeline, self, context.Incarnation);
+        if (instance.Controller.Current is not { } postmaster) return new($"PostgreSQL in {instance.Settings.DataDir} is not running");
+        if (instance.Controller.Promote(mark) is SignalResult.Refused refused) return new(refused.Reason);
+        return await AwaitPromotionAsync(postmaster, limit, context, cancellation);
+    }
+
+    /// <summary>Every process of a server that is started with the names has them. Names that were proven earlier have been in the file since.</summary>
+    private async Task<ActionOutcome> StartBlockedAsync(ActionContext context, CancellationToken cancellation)
+    {
+        var names = new SynchronousNames(instance.Settings);
+        string blocked = SyncNames.Blocked.ToString();
+        if (names.AreOnly(blocked)) return ActionOutcome.Ok;
+        bool withoutArchive = instance.Controller.Current is { } running
+            && instance.Recovery.Look(running, instance.Settings.DataDir).View.WithoutArchiveSinceMs is not null;
+        names.Write(blocked, false);
+        return await RestartAsync(new(null, null) { WithoutArchive = withoutArchive }, context, cancellation);
+    }
+
+    private async Task<ActionOutcome> AwaitPromotionAsync(Postmaster postmaster, TimeSpan limit, ActionContext context, CancellationToken cancellation)
+    {
+        using CancellationTokenSource waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        Task<PromotionOutcome?> promotion = instance.Commands.WaitPromotedAsync(limit, waiting.Token);
+        long beganMs = BootClock.NowMs;
+        bool summarizes = true;
+        int startup = 0;
+        while (await Task.WhenAny(promotion, Task.Delay(SummarizerPause, CancellationToken.None)) != promotion)
+        {
+            // A promotion may wait for a process that sleeps.
+            summarizes = summarizes && instance.Controller.WakeSummarizer();
+            RecoveryLook look = instance.Recovery.Look(postmaster, instance.Settings.DataDir);
+            if (startup == 0) startup = look.StartupPid;
+            if (WhyStuck(look, startup, BootClock.NowMs - beganMs, context) is not { } obstacle) continue;
+            await waiting.CancelAsync();
+            return new(obstacle);
+        }
+        if (await promotion is not null) return ActionOutcome.Ok;
+        cancellation.ThrowIfCancellationRequested();
+        // The postmaster removes its pid file just before it exits.
+        await Task.WhenAny(postmaster.Exited, Task.Delay(ExitPatience, CancellationToken.None));
+        return await instance.Controller.WaitReadyAsync(postmaster, TimeSpan.Zero, cancellation) is StartProgress.Exited exited
+            ? new($"PostgreSQL exited during its promotion: {exited.Why}")
+            : new($"PostgreSQL did not leave recovery within {limit.TotalSeconds:0.#} s");
+    }
+
+    private string? WhyStuck(RecoveryLook look, int startup, long elapsedMs, ActionContext context)
+    {
+        if (look.View.RestoreHangs(context.State.Settings)) return $"restore_command delivered nothing for {look.View.RestoreSilentMs / 1000} s";
+        if (look.StartupPid != 0 && look.StartupPid != startup) return "PostgreSQL crashed during its promotion and began recovery again";
+        long limitMs = Math.Max(ShortestStandstillMs, context.State.Settings.TtlMs);
+        return Math.Min(look.StandstillMs, elapsedMs) >= limitMs && SwitchoverRules.IsFailoverPossible(CurrentState?.Invoke() ?? context.State, self, default)
+            ? $"the promotion made no progress for {limitMs / 1000} s"
+            : null;
+    }
+}

@@ -1,0 +1,44 @@
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>Finds the end of a standby's WAL in its files.</summary>
+public static class LocalWal
+{
+    private const int HistoryEntries = 32;
+
+    /// <summary>
+    /// The end of the unbroken chain of valid records that passes the minimum recovery point. PostgreSQL refuses a promotion before that point, and replays
+    /// every valid record after it. Null when there is no such chain, or when it does not reach the newest timeline in <c>pg_wal</c>.
+    /// </summary>
+    public static LocalWalEnd? End(string dataDir, ControlData control, CancellationToken cancellation)
+    {
+        var timelines = new LocalTimelines(dataDir, control);
+        TimelineId timeline = timelines.Current;
+        Lsn needed = timelines.KnownEnd(timeline);
+        if (timelines.History(DataDirectory.NewestWal(dataDir)) is not { } history || !history.Contains(timeline, needed)) return null;
+        ulong last = needed.Value - 1;
+        // No record begins in the last segment if a long one fills it.
+        Lsn? end = EndOn(timeline, new(last - (last % (ulong)control.WalSegmentSizeBytes))) ?? EndOn(timeline, control.CheckpointLocation);
+        if (end is null || end.Value < needed) return null;
+        while (timeline != history.Timeline)
+        {
+            Lsn fork = history.EndOf(timeline)!.Value;
+            if (end.Value < fork) return null;
+            timeline = history.Ancestors.FirstOrDefault(next => next.Timeline > timeline)?.Timeline ?? history.Timeline;
+            if ((end = EndOn(timeline, fork)) is null) return null;
+        }
+        return new(timeline, end.Value.As<ProvenEnd>(),
+            [.. history.Ancestors.TakeLast(HistoryEntries).Select(static left => new TimelineFork(left.Timeline, left.SwitchPoint))]);
+
+        Lsn? EndOn(TimelineId id, Lsn from)
+        {
+            using var reader = new WalReader(Path.Combine(dataDir, "pg_wal"), id, control.WalSegmentSizeBytes, cancellation);
+            return reader.Read(from).Select(static record => (Lsn?)record.End).LastOrDefault();
+        }
+    }
+}

@@ -1,0 +1,129 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using Npgsql;
+using Npgsql.Replication;
+using Npgsql.Replication.TestDecoding;
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>A failover or switchover finishes although the fault that holds it up stays in place.</summary>
+public sealed class StuckFailoverTests(ITestOutputHelper output)
+{
+    private static readonly ClusterOptions TwoCopies = new() { DataNodes = 2, Witness = true, Ttl = 10, RetryTimeout = 3 };
+    private static readonly ClusterOptions ThreeCopies = new() { Ttl = 10, RetryTimeout = 3 };
+
+    [Fact]
+    public Task Standbys_that_never_open_for_sql_after_a_power_cut_elect_a_primary() => TestCluster.RunAsync(ThreeCopies, async cluster =>
+    {
+        TestNode synchronous = await cluster.StrictStandbyAsync(), old = await cluster.PrimaryAsync();
+        await old.SqlAsync("CREATE TABLE pending (id int); CREATE TABLE acknowledged (id int)");
+        await using var open = new NpgsqlConnection(old.ConnectionString());
+        await open.OpenAsync();
+        string savepoints = string.Concat(Enumerable.Repeat("SAVEPOINT s; INSERT INTO pending VALUES (1);", 100));
+        await using (var begin = new NpgsqlCommand($"BEGIN; {savepoints}", open)) await begin.ExecuteNonQueryAsync();
+        await old.SqlAsync("CHECKPOINT");
+        await cluster.CaughtUpAsync();
+        TestNode[] standbys = [.. cluster.DataNodes.Where(node => node != old)];
+        foreach (TestNode standby in standbys) await standby.SqlAsync("CHECKPOINT");
+        await old.SqlAsync("INSERT INTO acknowledged SELECT generate_series(1, 1000)");
+
+        foreach (TestNode node in cluster.Nodes) node.KillAgent();
+        foreach (TestNode node in cluster.Nodes) node.Crash();
+        foreach (TestNode standby in standbys) standby.Start();
+        await CommitsAsync(cluster, old, "the return of the standbys");
+
+        Assert.Same(synchronous, await cluster.PrimaryAsync());
+        Assert.Equal(1000L, await synchronous.SqlAsync("SELECT count(*) FROM acknowledged"));
+        old.Start();
+        await cluster.WholeAsync();
+    });
+
+    [Fact]
+    public Task Switchover_and_failover_finish_while_restore_command_hangs() => TestCluster.RunAsync(ThreeCopies, async cluster =>
+    {
+        const string Command = "sleep 1000; cp /nowhere/%f %p";
+        await cluster.ConfigureAsync($$$"""{"postgresql": {"recovery_conf": {"restore_command": "{{{Command}}}"} } }""");
+        TestNode candidate = await cluster.StrictStandbyAsync(), old = await cluster.PrimaryAsync();
+        await EveryNodeHasAsync(cluster, "restore_command", Command);
+
+        Task<ApiAnswer> asked = old.AskForSwitchoverAsync(candidate, Wait.Seconds);
+        await CommitsAsync(cluster, old, "the switchover");
+        await asked;
+        await cluster.WholeAsync();
+        await EveryNodeHasAsync(cluster, "restore_command", Command);
+
+        await cluster.StrictStandbyAsync();
+        TestNode crashed = await cluster.PrimaryAsync();
+        await crashed.SqlAsync("CREATE TABLE acknowledged ()");
+        crashed.Crash();
+        await CommitsAsync(cluster, crashed, "the crash");
+        await (await cluster.PrimaryAsync()).SqlAsync("TABLE acknowledged");
+    });
+
+    [Fact]
+    public Task Switchover_ends_a_consumer_of_an_unmanaged_slot_that_does_not_confirm()
+    {
+        const string Dynamic = """
+            { "ttl": 10, "loop_wait": 1, "retry_timeout": 3,
+              "postgresql": { "parameters": { "shared_buffers": "16MB", "wal_level": "logical", "wal_sender_timeout": 0 } } }
+            """;
+        return TestCluster.RunAsync(TwoCopies with { Dynamic = Dynamic }, async cluster =>
+        {
+            TestNode old = await cluster.PrimaryAsync(), candidate = await cluster.ReplicaAsync();
+            await old.SqlAsync("SELECT pg_create_logical_replication_slot('own', 'test_decoding')::text");
+            await old.SqlAsync("CREATE TABLE changes AS SELECT 1");
+            using var ending = new CancellationTokenSource();
+            var consumer = new LogicalReplicationConnection(old.ConnectionString()) { WalReceiverTimeout = Timeout.InfiniteTimeSpan };
+            await consumer.Open();
+            IAsyncEnumerator<TestDecodingData> changes = consumer.StartReplication(new TestDecodingReplicationSlot("own"), ending.Token).GetAsyncEnumerator();
+            Assert.True(await changes.MoveNextAsync());
+
+            Task<ApiAnswer> asked = old.AskForSwitchoverAsync(candidate, Wait.Seconds);
+            await CommitsAsync(cluster, old, "the switchover");
+            Assert.Equal(200, (await asked).Status);
+            await ending.CancelAsync();
+            // The server has closed the connection.
+            await Record.ExceptionAsync(async () => await changes.DisposeAsync());
+            await Record.ExceptionAsync(async () => await consumer.DisposeAsync());
+        });
+    }
+
+    [Fact]
+    public Task Candidate_that_dies_in_its_promotion_reports_the_error_and_another_is_promoted() => TestCluster.RunAsync(ThreeCopies, async cluster =>
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        TestNode[] standbys = [.. cluster.DataNodes.Where(node => node != old)];
+        // The promotion cannot create the first segment of the new timeline, and ends with a FATAL error.
+        await cluster.CaughtUpAsync();
+        foreach (TestNode standby in standbys)
+            File.SetUnixFileMode(Path.Combine(standby.DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserExecute);
+
+        old.Crash();
+        foreach (TestNode standby in standbys)
+        {
+            await Wait.UntilAsync($"{standby.Name} to report why its promotion failed", async () =>
+                (await standby.GetAsync("/cluster")).Json?["members"] is JsonArray members
+                && members.Any(member => (string?)member!["name"] == standby.Name && member.ToString().Contains("FATAL", StringComparison.Ordinal)));
+        }
+        TestNode repaired = standbys[^1];
+        File.SetUnixFileMode(Path.Combine(repaired.DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        await CommitsAsync(cluster, old, "the repair of one standby");
+        Assert.Same(repaired, await cluster.PrimaryAsync());
+        File.SetUnixFileMode(Path.Combine(standbys[0].DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+    });
+
+    private static Task EveryNodeHasAsync(TestCluster cluster, string name, string value) => Wait.UntilAsync($"{name} on every node", async () =>
+        (await cluster.WhereAsync(async node => !node.IsWitness && value.Equals(await node.TrySqlAsync($"SHOW {name}")))).Length == cluster.DataNodes.Count);
+
+    /// <summary>Waits until a new client commits on a node other than the given one.</summary>
+    private async Task CommitsAsync(TestCluster cluster, TestNode? old, string since)
+    {
+        var watch = Stopwatch.StartNew();
+        await Wait.UntilAsync($"a commit after {since}", async () => await cluster.FindPrimaryAsync() is { } primary && primary != old
+            && await primary.TrySqlAsync($"CREATE TABLE t{Guid.NewGuid():N} (); SELECT true") is true);
+        output.WriteLine($"A client committed {watch.Elapsed.TotalSeconds:0.0} s after {since}.");
+    }
+}

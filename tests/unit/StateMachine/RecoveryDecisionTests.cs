@@ -1,0 +1,75 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>Decisions about a standby whose recovery does not continue by itself.</summary>
+public sealed class RecoveryDecisionTests
+{
+    private const long NowMs = 1_000_000;
+    private static readonly NodeName A = new("a"), B = new("b");
+    private static readonly ServerStarting Idle = new(NowMs) { Recovery = new() { IsIdle = true, End = new(new(1), new(1000), []) } };
+
+    [Fact]
+    public void Standby_without_sql_stands_with_its_wal_files_only_after_it_is_detached()
+    {
+        NodeView view = View(TestCluster.Vacated("a", "b"), B, Idle);
+        Assert.Equal(new RestartAction(null, null), ActionOf(view));
+        var stand = Assert.IsType<StandForElection>(CommandOf(view with { IsDetached = true }));
+        Assert.Equal(Idle.Recovery.End!.Lsn, stand.EndOfWal);
+    }
+
+    [Fact]
+    public void Member_that_is_still_recovering_after_a_ttl_declines()
+    {
+        TestCluster cluster = TestCluster.Vacated("a", "b");
+        NodeView view = View(cluster, B, new ServerStarting(NowMs));
+        Assert.Empty(NodeDecisions.Decide(view).Effects);
+        Assert.IsType<DeclineElection>(CommandOf(view with { NowMs = NowMs + cluster.State.Settings.TtlMs + 1 }));
+    }
+
+    [Fact]
+    public void Limit_for_restore_command_doubles_after_a_bypass_that_did_not_help()
+    {
+        TestCluster cluster = TestCluster.Vacated("a", "b");
+        RecoveryView silent = new() { RestoreSilentMs = cluster.State.Settings.TtlMs / 2 };
+        Assert.True(Assert.IsType<RestartAction>(ActionOf(View(cluster, B, new ServerStarting(NowMs) { Recovery = silent }))).WithoutArchive);
+        Assert.Empty(NodeDecisions.Decide(View(cluster, B, new ServerStarting(NowMs) { Recovery = silent with { StartsWithoutArchive = 1 } })).Effects);
+    }
+
+    [Fact]
+    public void Standby_leader_without_sql_is_restarted_to_follow_the_remote_primary()
+    {
+        NodeView view = TestCluster.Holding(View(StandbyCluster(), A, Idle)) with { MayBeWritable = false };
+        Assert.Empty(NodeDecisions.Decide(view).Effects);
+        Assert.IsType<StopAction>(ActionOf(view with { IsDetached = true }));
+    }
+
+    [Fact]
+    public void Member_of_a_standby_cluster_without_sql_is_restarted_to_follow_a_new_standby_leader()
+    {
+        NodeView view = View(StandbyCluster(), B, Idle);
+        Assert.Empty(NodeDecisions.Decide(view).Effects);
+        Assert.IsType<StopAction>(ActionOf(view with { FollowMark = null }));
+    }
+
+    private static TestCluster StandbyCluster()
+    {
+        TestCluster cluster = TestCluster.Led("a", "b").Upgraded();
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(2000)));
+        cluster.Renew(2000);
+        cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
+        return cluster;
+    }
+
+    private static NodeView View(TestCluster cluster, NodeName self, ServerView server) =>
+        TestCluster.Marked(cluster.View(self, server)) with { NowMs = NowMs, VacancyAtMs = NowMs, IsManaged = true };
+
+    private static NodeAction ActionOf(NodeView view) => Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(view).Effects)).Action;
+
+    private static Command CommandOf(NodeView view) => Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command;
+}
