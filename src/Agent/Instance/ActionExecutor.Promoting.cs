@@ -2,6 +2,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
@@ -66,7 +67,12 @@ public sealed partial class ActionExecutor
             await waiting.CancelAsync();
             return new(obstacle);
         }
-        if (await promotion is not null) return ActionOutcome.Ok;
+        if (await promotion is { } done)
+        {
+            if (done.History.Ancestors is [.., var parent])
+                await new ForeignTimelines(instance.Settings).FetchSkippedAsync(parent.Timeline, done.Timeline, cancellation);
+            return ActionOutcome.Ok;
+        }
         cancellation.ThrowIfCancellationRequested();
         // The postmaster removes its pid file just before it exits.
         await Task.WhenAny(postmaster.Exited, Task.Delay(ExitPatience, CancellationToken.None));

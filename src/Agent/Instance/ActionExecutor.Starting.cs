@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
@@ -70,13 +71,15 @@ public sealed partial class ActionExecutor
         if (control is null) return (new(error!), false);
         new RestoredCopy(instance.Settings).Settle(instance.Controller);
         AttachedDirectories.Learn(instance.Settings, control.SystemIdentifier, control.MajorVersion);
+        TimelineId? timeline = await SelectTimelineAsync(role, cancellation);
         ConfigurationWrite write = await files.WriteAsync(role, control.MajorVersion, cancellation);
         if (write is ConfigurationWrite.Refused refused) return (new(refused.Reason), false);
         keepsAccess = write is ConfigurationWrite.Written { KeepsAccess: true };
         // On disk before anything can be written: whoever finds it running without a lease must know whose it is.
         if (mode == LaunchMode.Primary) DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
         if (mode == LaunchMode.Primary && !permits(epoch)) return (new($"the lease of epoch {epoch} ended before PostgreSQL was started"), false);
-        LaunchResult launch = instance.Controller.Launch(new(mode, epoch, files.CommandLine(mode, control)));
+        ImmutableArray<string> options = files.CommandLine(mode, control);
+        LaunchResult launch = instance.Controller.Launch(new(mode, epoch, timeline is null ? options : options.Add($"{ForeignTimelines.Option}{timeline}")));
         if (launch is not LaunchResult.Launched launched) return (new(((LaunchResult.Refused)launch).Reason), false);
         StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, patience, cancellation);
         if (result is StartProgress.Exited exited) return (new($"PostgreSQL exited while it started: {exited.Why}"), exited.GaveUp);
@@ -107,6 +110,18 @@ public sealed partial class ActionExecutor
         if (CurrentState?.Invoke() is not { } state) return false;
         RecoveryView recovery = instance.Recovery.Look(postmaster, instance.Settings.DataDir).View;
         return recovery.RestoreHangs(state.Settings) || (recovery.IsIdle && instance.Configuration.HasNoUpstream());
+    }
+
+    /// <summary>The timeline that a standby is fixed to; null for the latest.</summary>
+    private async Task<TimelineId?> SelectTimelineAsync(ConfiguredRole role, CancellationToken cancellation)
+    {
+        if (role is not ConfiguredRole.Standby standby || CurrentState?.Invoke() is not { } state || TimelineRules.Recorded(state) is not { } recorded)
+            return null;
+        PostgresAddress? leader = state.Leader is { } holder && holder != self ? AddressOf(state, holder) : null;
+        TimelineId? selected = await new ForeignTimelines(instance.Settings)
+            .PrepareAsync(recorded, own => TimelineRules.SkipsAfter(state, own), leader, !standby.WithoutArchive, cancellation);
+        if (selected is not null) LogFixedTimeline(recorded.Value);
+        return selected;
     }
 
     private async Task<ActionOutcome> StartStandbyAsync(StartStandbyAction start, ActionContext context, CancellationToken cancellation)

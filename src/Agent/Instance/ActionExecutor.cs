@@ -353,6 +353,10 @@ public sealed partial class ActionExecutor(
         Message = "{Left} WAL files of the former primary are not archived ({Reason}): the archive may lack them for good; a new base backup makes it whole")]
     private partial void LogNotArchived(int left, string reason);
 
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive has a timeline that is not the cluster's, for example from a trial restore: "
+        + "PostgreSQL is started to follow only timeline {Timeline}")]
+    private partial void LogFixedTimeline(uint timeline);
+
     [LoggerMessage(Level = LogLevel.Information, Message = "{Action} begins")]
     private partial void LogBegin(ActionKind action);
 

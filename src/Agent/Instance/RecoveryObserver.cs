@@ -2,6 +2,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -13,8 +14,12 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
     /// <summary>The look, with <see cref="ServerView.Recovery"/>.</summary>
     internal async Task<Observation> CompleteAsync(Observation seen, CancellationToken cancellation)
     {
-        if (seen.Data is not PresentData || instance.Controller.Current is not { } postmaster) return seen;
-        if (seen.Server is PrimaryServer or StandbyServer { IsStreaming: true }) return With(seen, instance.Recovery.Serving());
+        if (seen.Data is not PresentData data) return seen;
+        if (seen.Server is ServerStopped) return With(seen, RecoveryView.None with { HasStrayHistory = HasStrayHistory(data, data.Timeline) });
+        if (instance.Controller.Current is not { } postmaster) return seen;
+        if (seen.Server is PrimaryServer) return With(seen, instance.Recovery.Serving(postmaster));
+        if (seen.Server is StandbyServer { IsStreaming: true } standby)
+            return With(seen, instance.Recovery.Serving(postmaster) with { HasStrayHistory = HasStrayHistory(data, standby.Timeline) });
         if (seen.Server is not (StandbyServer or ServerStarting { IsStopping: false })) return seen;
         RecoveryLook look = instance.Recovery.Look(postmaster, instance.Settings.DataDir);
         if (seen.Server is StandbyServer) return With(seen, look.View);
@@ -32,4 +37,15 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
         && (await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation)).Control is { State: ClusterRunState.InArchiveRecovery } control
             ? LocalWal.End(instance.Settings.DataDir, control, cancellation)
             : null;
+
+    private bool HasStrayHistory(PresentData data, TimelineId timeline)
+    {
+        var timelines = new ForeignTimelines(instance.Settings);
+        // A standby can fetch the file between two looks, and pg_wal is not listed again while it streams.
+        if (data.NewestWal <= timeline && !timelines.HasHistory(timeline.Next)) return false;
+        TimelineId newest = DataDirectory.NewestWal(instance.Settings.DataDir);
+        // A start removes such a file, and the directory is not inspected again while PostgreSQL runs.
+        if (newest.IsKnown && newest < data.NewestWal) directory.ForgetData();
+        return newest > timeline && !timelines.HasWalAbove(timeline);
+    }
 }

@@ -57,6 +57,8 @@ public sealed class Postmaster
     internal long LogStart { get; }
     /// <summary>What it tells its logging collector, when it has one.</summary>
     internal CollectedLog Collected { get; }
+    /// <summary>The timeline that its command line fixes, once that was looked up.</summary>
+    internal TimelineId? FixedTimeline { get; set; }
 
     /// <summary>Its process number.</summary>
     public int Pid => Watch.Pid;

@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Postgres.Processes;
@@ -33,12 +34,12 @@ public sealed class RecoveryMonitor
     }
 
     /// <summary>The view of a server that streams or is a primary, and so waits for no command.</summary>
-    public RecoveryView Serving()
+    public RecoveryView Serving(Postmaster postmaster)
     {
         lock (gate)
         {
             startsWithoutArchive = 0;
-            return Known();
+            return Known(postmaster);
         }
     }
 
@@ -52,12 +53,12 @@ public sealed class RecoveryMonitor
         long bytes = restores ? Destinations.Sum(name => DurableFile.LengthOf(Path.Combine(dataDir, "pg_wal", name))) : 0;
         lock (gate)
         {
-            if (found is null) return new(Known(), 0, 0, 0);
+            if (found is null) return new(Known(postmaster), 0, 0, 0);
             long now = BootClock.NowMs;
             if (!found.IsWaiting || (found.Pid, found.Ticks) != (work.Pid, work.Ticks)) work = (found.Pid, found.Ticks, now);
             if ((found.Child, bytes) != (command.Pid, command.Bytes)) command = (found.Child, bytes, now);
             if (found.Child > 0) commandSeenMs = now;
-            RecoveryView view = Known() with
+            RecoveryView view = Known(postmaster) with
             {
                 IsIdle = now - work.SinceMs >= (commandSeenMs >= work.SinceMs && now - commandSeenMs < IdleMs ? IdleBesideCommandMs : IdleMs),
                 RestoreSilentMs = restores ? now - command.SinceMs : 0,
@@ -66,9 +67,11 @@ public sealed class RecoveryMonitor
         }
     }
 
-    private RecoveryView Known() => new()
+    private RecoveryView Known(Postmaster postmaster) => new()
     {
         WithoutArchiveSinceMs = withoutArchiveSinceMs,
         StartsWithoutArchive = startsWithoutArchive,
+        FixedTimeline = postmaster.FixedTimeline ??= ForeignTimelines.FixedBy(
+            postmaster.Request is { } request ? string.Join('\0', request.Options) : ProcFs.CommandLineOf(postmaster.Pid) ?? ""),
     };
 }

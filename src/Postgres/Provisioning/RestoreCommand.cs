@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -33,11 +34,28 @@ internal static partial class RestoreCommand
     public static async Task<bool> CanFetchAsync(string command, string segment, string dataDir, CancellationToken cancellation)
     {
         const string Destination = "pg_wal/RECOVERYXLOG";
-        string line = Placeholder().Replace(command, found => found.Value switch { "%f" => segment, "%p" => Destination, "%r" => new('0', 24), _ => "%" });
-        ToolResult result = await Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = dataDir }, cancellation: cancellation);
+        ToolResult result = await RunAsync(command, segment, Destination, dataDir, null, cancellation);
         File.Delete(Path.Combine(dataDir, Destination));
         cancellation.ThrowIfCancellationRequested();
         return result.IsSuccess;
+    }
+
+    /// <summary>A history file from the archive; null when the command does not deliver it in time. No recovery may run in the data directory.</summary>
+    public static async Task<string?> ReadHistoryAsync(string command, string name, string dataDir, TimeSpan limit, CancellationToken cancellation)
+    {
+        const string Destination = "pg_wal/RECOVERYHISTORY";
+        string path = Path.Combine(dataDir, Destination);
+        File.Delete(path);
+        string? text = (await RunAsync(command, name, Destination, dataDir, limit, cancellation)).IsSuccess ? DurableFile.ReadOrNull(path) : null;
+        File.Delete(path);
+        cancellation.ThrowIfCancellationRequested();
+        return text;
+    }
+
+    private static Task<ToolResult> RunAsync(string command, string name, string destination, string dataDir, TimeSpan? limit, CancellationToken cancellation)
+    {
+        string line = Placeholder().Replace(command, found => found.Value switch { "%f" => name, "%p" => destination, "%r" => new('0', 24), _ => "%" });
+        return Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = dataDir }, limit, cancellation: cancellation);
     }
 
     private static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";

@@ -238,11 +238,12 @@ internal sealed class StatusSession : IAsyncDisposable
     private static uint? Transaction(NpgsqlDataReader reader, int column) =>
         reader.IsDBNull(column) ? null : uint.Parse(reader.GetString(column), CultureInfo.InvariantCulture);
 
+    // The agent may fix recovery_target_timeline on the command line, and restarts PostgreSQL itself when that value must change.
     private static string Settings(PostgresSettings settings) => $"""
         SELECT name, setting, unit, vartype, pg_catalog.current_setting(name, true), pending_restart,
           CASE WHEN source IN ('default', 'override') THEN boot_val END
         FROM pg_catalog.pg_settings
-        WHERE pending_restart OR name IN ({string.Join(", ", EnforcedParameters.Configured(settings).Keys.Select(name => $"'{name}'"))})
+        WHERE (pending_restart AND name <> 'recovery_target_timeline') OR name IN ({string.Join(", ", EnforcedParameters.Configured(settings).Keys.Select(name => $"'{name}'"))})
         """;
 
     private InstanceStatus ReadMain(NpgsqlDataReader reader)

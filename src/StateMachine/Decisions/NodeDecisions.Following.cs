@@ -170,7 +170,9 @@ public static partial class NodeDecisions
         if (WhyDiverged(view.State, data) is { } reason && !FoundNothingToRewind(view)) return Diverged(view, led, reason);
         if (TooSoonHere(view, ActionKind.StartStandby))
             return Decision.Wait(NodeRule.FollowStartFailed, $"PostgreSQL does not start: {WhyLater(view, ActionKind.StartStandby)}");
-        if (NewestTimeline(view.Data, view.Server) > led.Promotion.Timeline)
+        // The start removes a history file of which no WAL is here.
+        bool isOnlyHistory = view.Server.Recovery.HasStrayHistory && TimelineRules.Recorded(view.State) is not null;
+        if (NewestTimeline(view.Data, view.Server) > led.Promotion.Timeline && !isOnlyHistory)
             return Decision.Wait(NodeRule.FollowUnrecorded,
                 $"it has WAL of timeline {NewestTimeline(view.Data, view.Server)}, and the newest that the log knows of is {led.Promotion.Timeline}: it does "
                     + $"not start before the log tells whose that is; reinitialize this member if nobody was promoted");
@@ -222,7 +224,7 @@ public static partial class NodeDecisions
             return Diverged(view, led, $"timeline {standby.Timeline} was left at {fork} and its WAL goes on to {reached}");
         if (RestoreRules.IsAbandoned(view.State, standby.Timeline))
             return Diverged(view, led, $"timeline {standby.Timeline} is not in the history of the leader's timeline {latest.Timeline}");
-        if (RaiseLimits(view, standby) is { } raise) return raise;
+        if ((RestartForTimeline(view, latest, standby) ?? RaiseLimits(view, standby)) is { } restart) return restart;
         NodeName? upstream = Upstream(view, led.Lease.Holder);
         string followed = upstream?.Value ?? "the archive";
         bool marked = view.FollowMark is { } before && before.IsFor(latest);

@@ -76,4 +76,26 @@ public static partial class NodeDecisions
         return Decision.Do(NodeRule.LeaderPromote, $"promoted itself to leader under epoch {lease.Epoch}, before PostgreSQL was open for SQL",
             new RunAction(new PromoteAction(lease.Epoch) { From = end.Timeline, BlocksCommits = first is not null }));
     }
+
+    /// <summary>PostgreSQL reads <c>recovery_target_timeline</c> only when it starts, and every start selects it from the recorded timeline.</summary>
+    private static Decision? RestartForTimeline(NodeView view, Promotion latest, StandbyServer standby)
+    {
+        if (TooSoon(view, ActionKind.Stop)) return null;
+        if (standby.Recovery.FixedTimeline is { IsKnown: true } former && former != latest.Timeline)
+            return Stop($"PostgreSQL follows only timeline {former}");
+        return standby is { IsStreaming: true, Recovery.HasStrayHistory: true } && standby.Timeline == TimelineRules.Recorded(view.State)
+            && !view.State.Settings.Pause
+                ? LeaveSetFirst(view, Stop("pg_wal has the history file of a timeline that the cluster did not record"))
+                : null;
+
+        Decision Stop(string reason) => Decision.Do(NodeRule.FollowRecordedTimeline, $"{reason}; it is restarted to follow timeline {latest.Timeline}",
+            new RunAction(new StopAction(false)));
+    }
+
+    /// <summary>The timelines of a standby cluster are made elsewhere, so a member that was fixed to one timeline must be restarted.</summary>
+    private static Decision? RestartForRemoteTimelines(NodeView view) =>
+        view.Server.Recovery.FixedTimeline is { IsKnown: true } only && !TooSoon(view, ActionKind.Stop)
+            ? Decision.Do(NodeRule.FollowRecordedTimeline, $"PostgreSQL follows only timeline {only}; it is restarted to follow the remote primary's timelines",
+                new RunAction(new StopAction(false)))
+            : null;
 }

@@ -123,7 +123,7 @@ public static partial class NodeDecisions
 
     private static Decision KeepStandbyLeader(NodeView view, Led? led, StandbyServer standby)
     {
-        if (RaiseLimits(view, standby) is { } raise) return raise;
+        if ((RestartForRemoteTimelines(view) ?? RaiseLimits(view, standby)) is { } restart) return restart;
         if (led is null || led.Promotion.Timeline != standby.Timeline)
         {
             return standby.Timeline.Value > 1 && standby.History.IsEmpty
@@ -255,7 +255,7 @@ public static partial class NodeDecisions
     private static Decision KeepInStandbyCluster(NodeView view, Led led, StandbyServer standby)
     {
         if (WhyLeftBehind(view.State, standby.Timeline, standby.ReplayLsn, mayEndThere: true) is { } why) return RewindToRemote(view, why);
-        if (RaiseLimits(view, standby) is { } raise) return raise;
+        if ((RestartForRemoteTimelines(view) ?? RaiseLimits(view, standby)) is { } restart) return restart;
         NodeName? upstream = Upstream(view, led.Lease.Holder);
         bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
         if (standby.Upstream == upstream && marked) return Follows(view, led, standby, upstream);

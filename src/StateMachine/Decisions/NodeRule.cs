@@ -42,6 +42,7 @@ public sealed class NodeRule
     internal static readonly NodeRule FollowDetachFirst = new("follow.detach-first", RuleKind.Trouble);
     internal static readonly NodeRule FollowLowLimits = new("follow.low-limits", RuleKind.Trouble);
     internal static readonly NodeRule FollowNoArchive = new("follow.no-archive", RuleKind.Trouble);
+    internal static readonly NodeRule FollowRecordedTimeline = new("follow.recorded-timeline", RuleKind.Trouble);
     internal static readonly NodeRule FollowRepointFailed = new("follow.repoint-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowStartFailed = new("follow.start-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowStartOverdue = new("follow.start-overdue", RuleKind.Trouble);

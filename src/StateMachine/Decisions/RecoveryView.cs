@@ -29,6 +29,12 @@ public sealed record RecoveryView
     /// <summary>How often PostgreSQL was started without its <c>restore_command</c> since it last streamed or ran as a primary.</summary>
     public int StartsWithoutArchive { get; init; }
 
+    /// <summary>The only timeline that PostgreSQL follows until its next start; unknown (0) when it follows the latest.</summary>
+    public TimelineId FixedTimeline { get; init; }
+
+    /// <summary>Whether <c>pg_wal</c> has the history file of a later timeline than the data's, and no WAL of any later timeline.</summary>
+    public bool HasStrayHistory { get; init; }
+
     /// <summary>
     /// Whether <c>restore_command</c> counts as hung. The limit doubles with each start without the command that did not help, so that a standby which depends
     /// on a slow archive still makes progress.

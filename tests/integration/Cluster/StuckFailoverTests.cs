@@ -92,6 +92,42 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public Task Members_follow_the_recorded_timeline_when_the_archive_has_the_history_of_a_trial_restore() => TestCluster.RunAsync(TwoCopies, async cluster =>
+    {
+        string archive = Directory.CreateDirectory(Path.Combine(cluster.Root, "archive")).FullName, command = $"cp {archive}/%f %p";
+        await cluster.ConfigureAsync($$$"""{"postgresql": {"recovery_conf": {"restore_command": "{{{command}}}"} } }""");
+        await EveryNodeHasAsync(cluster, "restore_command", command);
+        TestNode old = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
+        string fork = await old.SqlAsync<string>("SELECT pg_current_wal_insert_lsn()::text");
+        await old.SqlAsync("CREATE TABLE after_the_trial (); CHECKPOINT");
+        await cluster.CaughtUpAsync();
+        await File.WriteAllTextAsync(Path.Combine(archive, "00000002.history"), $"1\t{fork}\tno recovery target specified\n");
+
+        // A standby that loses its connection copies the file into its pg_wal.
+        await old.SqlAsync("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication");
+        int postmaster = standby.PostmasterId();
+        await Wait.UntilAsync("the standby to be restarted on the recorded timeline", async () =>
+            await standby.TrySqlAsync("SHOW recovery_target_timeline") is "1" && standby.PostmasterId() != postmaster);
+        await cluster.WholeAsync();
+
+        foreach (TestNode node in cluster.Nodes) node.SignalAgent(ProcessControl.SigTerm);
+        foreach (TestNode node in cluster.Nodes) await node.AgentExitAsync();
+        cluster.StartAll();
+        await CommitsAsync(cluster, null, "the restart");
+        await cluster.WholeAsync();
+
+        await cluster.SwitchOverAsync();
+        await cluster.WholeAsync();
+        await cluster.CaughtUpAsync();
+        foreach (TestNode node in cluster.DataNodes)
+        {
+            await node.SqlAsync("TABLE after_the_trial");
+            JsonNode status = (await node.GetAsync("/patroni")).Json!;
+            Assert.True((int?)status["timeline"] > 2 && status["pending_restart"] is null, status.ToString());
+        }
+    });
+
+    [Fact]
     public Task Candidate_that_dies_in_its_promotion_reports_the_error_and_another_is_promoted() => TestCluster.RunAsync(ThreeCopies, async cluster =>
     {
         TestNode old = await cluster.PrimaryAsync();

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -54,6 +55,16 @@ public sealed class RecoveryDecisionTests
         NodeView view = View(StandbyCluster(), B, Idle);
         Assert.Empty(NodeDecisions.Decide(view).Effects);
         Assert.IsType<StopAction>(ActionOf(view with { FollowMark = null }));
+    }
+
+    [Fact]
+    public void Members_of_a_standby_cluster_do_not_stay_fixed_to_one_timeline()
+    {
+        TestCluster cluster = StandbyCluster();
+        StandbyServer server = new(new(1), new(2000), new(2000), A, true, []) { Recovery = new() { FixedTimeline = new(1) } };
+        Assert.IsType<StopAction>(ActionOf(View(cluster, B, server)));
+        NodeView leader = View(cluster, A, server with { Upstream = RemotePrimary.Name });
+        Assert.IsType<StopAction>(ActionOf(TestCluster.Holding(leader) with { MayBeWritable = false }));
     }
 
     private static TestCluster StandbyCluster()

@@ -1,0 +1,84 @@
+using System.Globalization;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>
+/// Keeps a standby away from timelines that another server put into the WAL archive, for example a trial restore. With <c>recovery_target_timeline =
+/// latest</c> PostgreSQL would follow such a timeline, or refuse to start.
+/// </summary>
+public sealed class ForeignTimelines(PostgresSettings settings)
+{
+    /// <summary>The start of the command-line option that fixes the timeline.</summary>
+    public const string Option = "--recovery_target_timeline=";
+
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3);
+
+    /// <summary>Whether <c>pg_wal</c> holds the history file of a timeline.</summary>
+    public bool HasHistory(TimelineId timeline) => File.Exists(FileOf(timeline));
+
+    /// <summary>Whether <c>pg_wal</c> holds a segment of a later timeline.</summary>
+    public bool HasWalAbove(TimelineId timeline) => Divergence.TimelinesInWal(settings.DataDir).Any(number => number > timeline.Value);
+
+    /// <summary>
+    /// Prepares the start of a stopped standby, and returns the timeline that it must be fixed to; null when the latest timeline is the right one. History
+    /// files above the recorded timeline are removed from <c>pg_wal</c>, provided that no WAL of those timelines is there.
+    /// </summary>
+    /// <param name="recorded">The timeline that the cluster recorded.</param>
+    /// <param name="skipsNumber">Whether the cluster's history skips a timeline number after the given timeline.</param>
+    /// <param name="leader">The primary, which has the history file of the recorded timeline before the archive does; null when there is none.</param>
+    /// <param name="usesArchive">Whether PostgreSQL is started with its <c>restore_command</c>.</param>
+    /// <param name="cancellation">Cancels.</param>
+    public async Task<TimelineId?> PrepareAsync(
+        TimelineId recorded, Func<TimelineId, bool> skipsNumber, PostgresAddress? leader, bool usesArchive, CancellationToken cancellation)
+    {
+        if ((await DataDirectory.ReadControlDataAsync(settings, cancellation)).Control is not { } control) return null;
+        TimelineId own = new LocalTimelines(settings.DataDir, control).Current, newest = DataDirectory.NewestWal(settings.DataDir);
+        // A promotion that ended before it wrote its history file leaves a segment that PostgreSQL ignores.
+        if (own > recorded || Divergence.TimelinesInWal(settings.DataDir).Any(number => number > recorded.Value && File.Exists(FileOf(new(number)))))
+            return null;
+        bool isForeign = false;
+        for (TimelineId stray = recorded.Next; stray <= newest; stray = stray.Next)
+        {
+            isForeign |= File.Exists(FileOf(stray));
+            DurableFile.Delete(FileOf(stray));
+        }
+        if (Command is null) return null;
+        isForeign = isForeign || skipsNumber(own) || (usesArchive && await FetchAsync(recorded.Next, cancellation) is not null);
+        if (!isForeign) return null;
+        if (recorded.Value > 1 && !File.Exists(FileOf(recorded)) && leader is { } address
+            && (await LeaderInspection.ReadAsync(address, settings, Limit, cancellation)).Leader?.History is { } history && history.Timeline == recorded)
+        {
+            Store(recorded, string.Join('\n', history.Ancestors.Select(static left => $"{left.Timeline}\t{left.SwitchPoint}\t{left.Reason}\n")));
+        }
+        return recorded;
+    }
+
+    /// <summary>A standby asks its primary for the history of every number up to the primary's timeline, and does not stream if one is missing.</summary>
+    public async Task FetchSkippedAsync(TimelineId parent, TimelineId promoted, CancellationToken cancellation)
+    {
+        for (TimelineId skipped = parent.Next; skipped < promoted; skipped = skipped.Next)
+            if (!File.Exists(FileOf(skipped)) && await FetchAsync(skipped, cancellation) is { } text) Store(skipped, text);
+    }
+
+    /// <summary>The timeline that a command line fixes; unknown (0) when it fixes none.</summary>
+    internal static TimelineId FixedBy(string commandLine) =>
+        commandLine.Split('\0').LastOrDefault(static word => word.StartsWith(Option, StringComparison.Ordinal)) is { } option
+        && uint.TryParse(option.AsSpan(Option.Length), NumberStyles.None, CultureInfo.InvariantCulture, out uint number) ? new(number) : default;
+
+    private string? Command => UserFileTrial.InForce(settings, "restore_command",
+        settings.RecoveryConf.GetValueOrDefault("restore_command") ?? settings.Parameters.GetValueOrDefault("restore_command")) is { Length: > 0 } command
+        ? command
+        : null;
+
+    private async Task<string?> FetchAsync(TimelineId timeline, CancellationToken cancellation) => Command is { } command
+        ? await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, Limit, cancellation)
+        : null;
+
+    private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataDirectory.ModeOfFiles(settings.DataDir));
+
+    private string FileOf(TimelineId timeline) => Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(timeline));
+}
