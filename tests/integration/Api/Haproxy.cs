@@ -23,20 +23,22 @@ internal sealed class Haproxy : IAsyncDisposable
     /// <param name="client">The certificate and key for checks.</param>
     public static async Task<Haproxy> StartAsync(TestCluster cluster, string? authority = null, string? client = null)
     {
-        int writePort = Ports.Free(), readPort = Ports.Free();
+        int writePort = Ports.Free(), readPort = Ports.Free(), rolesPort = Ports.Free();
         string shipped = Repository.Read(Shipped);
         // What the comments at the top of the file say to add.
         string tls = authority is null
             ? ""
             : " " + TlsOptions(shipped).Replace("/etc/haproxy/patroni-ca.crt", authority).Replace("/etc/haproxy/patroni-client.pem", client);
         string text = Replace(Replace(shipped, "bind *:5000", $"bind 127.0.0.1:{writePort}"), "bind *:5001", $"bind 127.0.0.1:{readPort}");
+        text = Replace(Replace(text, ":5002\n", $":{rolesPort}\n"), " 5002\n", $" {rolesPort}\n");
         TestNode[] nodes = [.. cluster.DataNodes];
         for (int i = 0; i < 3; i++)
         {
-            string server = $"server node{i + 1} 10.0.0.{i + 1}:5432 check port 8008";
+            string name = $"node{i + 1}", address = $"10.0.0.{i + 1}:5432";
             text = i < nodes.Length
-                ? Replace(text, server, $"server {nodes[i].Name} 127.0.0.1:{nodes[i].PostgresPort} check port {nodes[i].ApiPort}{tls}")
-                : Replace(text, server, "");
+                ? Replace(Replace(text, $"{address} check port 8008", $"{address} check port {nodes[i].ApiPort}{tls}"), address,
+                    $"127.0.0.1:{nodes[i].PostgresPort}")
+                : string.Join('\n', text.Split('\n').Where(line => !line.Contains(name, StringComparison.Ordinal)));
         }
         string file = Path.Combine(cluster.Root, "haproxy.cfg");
         await File.WriteAllTextAsync(file, text);
