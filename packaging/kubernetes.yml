@@ -68,6 +68,9 @@ spec:
   replicas: 3
   # None is ready before the group is there, and the group waits for all three.
   podManagementPolicy: Parallel
+  # A rolling update ignores the PodDisruptionBudget: it would delete main-2 while main-0 is down, and the quorum would be lost.
+  # After a change of the template, evict the pods one by one (docs/kubernetes.md, "Update the image").
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: main}
   template:
@@ -147,7 +150,7 @@ spec:
         resources:
           requests: {storage: 10Gi}
 ---
-# Nodes of Kubernetes are emptied one after the other.
+# Limits evictions (kubectl drain) to one pod at a time. It does not limit kubectl delete pod.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

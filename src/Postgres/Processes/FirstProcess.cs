@@ -32,6 +32,8 @@ public static class FirstProcess
             using Process child = Process.Start(new ProcessStartInfo(file, arguments) { UseShellExecute = false })!;
             started.SetResult(child);
             await child.WaitForExitAsync();
+            // After a crash of the agent the container should restart at once, while the lease lasts.
+            if (IsThis && child.ExitCode == 0) await ContainerShutdown.StopPostgresAsync(Console.Error);
             return child.ExitCode;
         }
         finally

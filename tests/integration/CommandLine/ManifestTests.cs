@@ -83,6 +83,14 @@ public sealed class ManifestTests : IDisposable
         Assert.Contains($"--uid {Pod("StatefulSet")["securityContext"]!["runAsUser"]} ", Repository.Read("packaging/Containerfile"), StringComparison.Ordinal);
     }
 
+    /// <summary>With parallel pod management, a rolling update deletes the highest pod without looking at the others or at the disruption budget.</summary>
+    [Fact]
+    public void Changed_template_deletes_no_pod_and_evictions_take_one_at_a_time()
+    {
+        Assert.Equal("OnDelete", (string?)Find("StatefulSet", "main")["spec"]!["updateStrategy"]?["type"]);
+        Assert.Equal("1", (string?)Find("PodDisruptionBudget", "main")["spec"]!["maxUnavailable"]);
+    }
+
     /// <summary>What Kubernetes makes of the variables of a container.</summary>
     private static Dictionary<string, string> Variables(JsonNode container, string pod)
     {
