@@ -24,6 +24,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     private volatile PoolerWork work = PoolerWork.None;
     private long preparing;
     private PauseOrder? pausing;
+    private Task<PoolerCheck[]>? checking;
 
     /// <summary>What was done.</summary>
     public PoolerWork Work => work;
@@ -40,6 +41,17 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             if (outcome.Failure is { } failure)
                 Change(known => known with { PreparedFor = requestIndex, Ready = [], Problem = $"the poolers cannot be asked: {failure}" });
         }, ending);
+    }
+
+    /// <summary>Logs in to every pooler as <see cref="Prepare"/> does. Concurrent callers share one round, so that requests cannot pile up processes.</summary>
+    public Task<PoolerCheck[]> CheckAsync()
+    {
+        if (configuration.Current.Pooler is not { } settings || cluster.Current.State.IsStandbyCluster) return Task.FromResult<PoolerCheck[]>([]);
+        lock (gate)
+        {
+            return checking is { IsCompleted: false } ? checking : checking = Task.Run(
+                () => Task.WhenAll(settings.Hosts.Select(async host => (await LookAsync(settings, host)).Check)), ending);
+        }
     }
 
     /// <summary>Has clients wait. When not all of them can, those that do go on at once.</summary>
@@ -72,12 +84,14 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         PoolerSight[] seen = await Task.WhenAll(settings.Hosts.Select(host => LookAsync(settings, host)));
         ImmutableArray<string> leading = await routes.OfAsync([.. seen.SelectMany(static one => one.Routes)], ending);
         await checkpoint;
+        ILookup<PoolerState, PoolerCheck> poolers = seen.Select(static one => one.Check).ToLookup(static check => check.State);
+        foreach (PoolerCheck absent in poolers[PoolerState.Unreachable]) LogAbsent(absent.Name, absent.Reason);
         Change(known => known with
         {
             PreparedFor = requestIndex,
-            Ready = [.. seen.Where(static one => one.IsReady).Select(static one => one.Name)],
+            Ready = [.. poolers[PoolerState.Ready].Select(static one => one.Name)],
             Routes = leading,
-            Problem = string.Join("; ", seen.Select(static one => one.Problem).Where(static problem => problem.Length > 0)),
+            Problem = string.Join("; ", poolers[PoolerState.Refused].Select(static one => one.Reason)),
         });
         return ActionOutcome.Ok;
     }
@@ -124,11 +138,12 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     /// <summary>Lets the clients of one pooler go on; whether none can be held back there any more.</summary>
     private async Task<bool> LetGoAsync(PoolerSettings settings, ClientHold hold, PostgresAddress host)
     {
-        PgBouncerAnswer answer = await OfAsync(() => At(settings, host).ResumeAsync(settings.Databases, ending));
+        bool IsObsolete() => cluster.Current.State.HeldClients is { } newer && newer.Index != hold.Index;
+        PgBouncerAnswer answer = await OfAsync(() => At(settings, host).ResumeAsync(settings.Databases, ending, IsObsolete));
         // Who ended and is started again knows nothing of an order.
         bool areFree = answer.Outcome is PgBouncerOutcome.Done or PgBouncerOutcome.Absent;
         if (areFree) Change(known => known.After(hold, host.ToString()));
-        else if (IsNews(hold, host)) LogHeld(host.ToString(), answer.Text);
+        else if (!IsObsolete() && IsNews(hold, host)) LogHeld(host.ToString(), answer.Text);
         return areFree;
     }
 
@@ -148,15 +163,14 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         switch (answer.Outcome)
         {
             case PgBouncerOutcome.Done:
-                return new(host.ToString(), true,
+                return new(new(host.ToString(), PoolerState.Ready, ""),
                     [.. databases.Where(one => settings.Databases.IsEmpty || settings.Databases.Contains(one.Name)).Select(one => RouteWatch.From(host, one))
-                        .OfType<PostgresAddress>()], "");
+                        .OfType<PostgresAddress>()]);
             case PgBouncerOutcome.Absent or PgBouncerOutcome.Unreachable:
                 // Nobody is served there whom a switchover could disturb, or nobody can help them.
-                LogAbsent(host.ToString(), answer.Text);
-                return new(host.ToString(), false, [], "");
+                return new(new(host.ToString(), PoolerState.Unreachable, answer.Text), []);
             default:
-                return new(host.ToString(), false, [], $"the pooler {host} takes no orders of {settings.User.Username}: {answer.Text}");
+                return new(new(host.ToString(), PoolerState.Refused, $"the pooler {host} takes no orders of {settings.User.Username}: {answer.Text}"), []);
         }
     }
 
@@ -191,7 +205,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     private sealed record PauseOrder(long Hold, CancellationTokenSource Limit, Task Done);
 
-    private sealed record PoolerSight(string Name, bool IsReady, ImmutableArray<PostgresAddress> Routes, string Problem);
+    private sealed record PoolerSight(PoolerCheck Check, ImmutableArray<PostgresAddress> Routes);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The pooler {Pooler} is passed over in the switchover: {Reason}")]
     private partial void LogAbsent(string pooler, string reason);

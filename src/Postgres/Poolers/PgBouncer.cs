@@ -45,15 +45,20 @@ public sealed record PooledDatabase(string Name, string Host, int Port)
 /// <param name="psql">The path of psql.</param>
 public sealed class PgBouncer(PostgresAddress address, Credentials user, string psql)
 {
-    private const string Console = "pgbouncer";
+    private const string Console = "pgbouncer", ShowConfig = "SHOW CONFIG", ShowDatabases = "SHOW DATABASES";
     private const int LostConnection = 2;
     private static readonly TimeSpan ConnectLimit = TimeSpan.FromSeconds(2), AnswerLimit = TimeSpan.FromSeconds(5);
 
-    /// <summary>The databases that it has, when it answers.</summary>
+    /// <summary>The databases that it has, when it answers and the user may pause them.</summary>
     public async Task<(PgBouncerAnswer Answer, ImmutableArray<PooledDatabase> Databases)> ReadDatabasesAsync(CancellationToken cancellation)
     {
-        PgBouncerAnswer answer = await OrderAsync(["SHOW DATABASES"], AnswerLimit, cancellation);
-        return (answer, answer.Outcome == PgBouncerOutcome.Done ? ParseDatabases(answer.Text) : []);
+        PgBouncerAnswer answer = await OrderAsync([ShowConfig, ShowDatabases], AnswerLimit, cancellation);
+        if (answer.Outcome != PgBouncerOutcome.Done) return (answer, []);
+        // Its stats_users can log in too. With auth_type = any, every user is an administrator.
+        return Setting(answer, "admin_users") is { } admins && Setting(answer, "auth_type") != "any"
+            && !admins.Split([',', ' ']).Contains(user.Username)
+            ? (new(PgBouncerOutcome.Refused, "the user is not in admin_users"), [])
+            : (answer, ParseDatabases(answer.Text));
     }
 
     /// <summary>
@@ -63,10 +68,29 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
     /// <param name="databases">Whose clients; all when empty.</param>
     /// <param name="limit">How long transactions may take.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public Task<PgBouncerAnswer> PauseAsync(ImmutableArray<string> databases, TimeSpan limit, CancellationToken cancellation) =>
+    public async Task<PgBouncerAnswer> PauseAsync(ImmutableArray<string> databases, TimeSpan limit, CancellationToken cancellation)
+    {
+        long endsMs = BootClock.NowMs + (long)(limit + AnswerLimit).TotalMilliseconds;
         // What is paused as a whole refuses to be paused once more, and is asked to go on first; whether it was does not matter.
-        OrderAsync(databases.IsEmpty ? ["RESUME", "PAUSE"] : [.. databases.Select(static name => $"PAUSE {Quote(name)}")], limit, cancellation,
-            stopsAtError: !databases.IsEmpty);
+        PgBouncerAnswer answer = await OrderAsync(databases.IsEmpty ? [ShowConfig, "RESUME", "PAUSE"] : [ShowConfig, .. databases.Select(Pause)], limit,
+            cancellation, stopsAtError: !databases.IsEmpty);
+        return SharesPort(answer)
+            ? await SharedPortSweep.Pause.RunAsync(() => PauseSiblingAsync(databases, limit, cancellation), () => BootClock.NowMs > endsMs)
+            : answer;
+    }
+
+    private async Task<(PgBouncerAnswer Answer, bool Changed)> PauseSiblingAsync(ImmutableArray<string> databases, TimeSpan limit,
+        CancellationToken cancellation)
+    {
+        if (databases.IsEmpty)
+        {
+            // A process that this sweep has paused already refuses the command.
+            PgBouncerAnswer whole = await OrderAsync(["PAUSE"], limit, cancellation);
+            return (IgnoreRefusal(whole), whole.Outcome == PgBouncerOutcome.Done);
+        }
+        PgBouncerAnswer answer = await OrderAsync([ShowDatabases, .. databases.Select(Pause)], limit, cancellation, stopsAtError: true);
+        return (answer, ParseDatabases(answer.Text).Count(one => one.IsPaused && databases.Contains(one.Name)) < databases.Distinct().Count());
+    }
 
     /// <summary>
     /// Lets the clients of this cluster go on, whoever held them back: the node that did may have named other databases of it. Those of another cluster may
@@ -74,13 +98,35 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
     /// </summary>
     /// <param name="databases">Whose clients wait as far as is known, beside those of a pause of the whole; all when empty.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public async Task<PgBouncerAnswer> ResumeAsync(ImmutableArray<string> databases, CancellationToken cancellation)
+    /// <param name="isObsolete">Whether a newer switchover has begun, whose clients must stay paused.</param>
+    public async Task<PgBouncerAnswer> ResumeAsync(ImmutableArray<string> databases, CancellationToken cancellation, Func<bool>? isObsolete = null)
     {
-        PgBouncerAnswer answer = await OrderAsync(["RESUME", .. databases.Select(Resume), "SHOW DATABASES"], AnswerLimit, cancellation);
-        if (answer.Outcome == PgBouncerOutcome.Done && StillHeld(ParseDatabases(answer.Text), databases) is { IsEmpty: false } left)
-            answer = await OrderAsync(left, AnswerLimit, cancellation);
-        return answer.Outcome == PgBouncerOutcome.Refused ? answer with { Outcome = PgBouncerOutcome.Done } : answer;
+        (PgBouncerAnswer answer, _) = await ResumeProcessAsync(databases, cancellation);
+        return SharesPort(answer)
+            ? await SharedPortSweep.Resume.RunAsync(() => ResumeProcessAsync(databases, cancellation), isObsolete ?? (static () => false))
+            : answer;
     }
+
+    private async Task<(PgBouncerAnswer Answer, bool Changed)> ResumeProcessAsync(ImmutableArray<string> databases, CancellationToken cancellation)
+    {
+        PgBouncerAnswer answer = await OrderAsync([ShowConfig, "RESUME", .. databases.Select(Resume), ShowDatabases], AnswerLimit, cancellation);
+        if (answer.Outcome != PgBouncerOutcome.Done || StillHeld(ParseDatabases(answer.Text), databases) is not { IsEmpty: false } left)
+        {
+            // psql prints the command tag of each RESUME that succeeded.
+            return (IgnoreRefusal(answer), answer.Text.Split('\n').Contains("RESUME"));
+        }
+        PgBouncerAnswer rest = IgnoreRefusal(await OrderAsync(left, AnswerLimit, cancellation));
+        return (rest.Outcome == PgBouncerOutcome.Done ? answer : rest, true);
+    }
+
+    private static PgBouncerAnswer IgnoreRefusal(PgBouncerAnswer answer) =>
+        answer.Outcome == PgBouncerOutcome.Refused ? answer with { Outcome = PgBouncerOutcome.Done } : answer;
+
+    private static bool SharesPort(PgBouncerAnswer answer) => answer.Outcome == PgBouncerOutcome.Done && Setting(answer, "so_reuseport") == "1";
+
+    /// <summary>A value from the rows of SHOW CONFIG; null when the answer has no such row.</summary>
+    private static string? Setting(PgBouncerAnswer answer, string key) =>
+        answer.Text.Split('\n').FirstOrDefault(line => line.StartsWith(key + "\t", StringComparison.Ordinal))?.Split('\t')[1];
 
     /// <summary>Orders for those that wait yet and lead where the named ones do: one address is one cluster's.</summary>
     private static ImmutableArray<string> StillHeld(ImmutableArray<PooledDatabase> all, ImmutableArray<string> named)
@@ -88,6 +134,8 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
         HashSet<(string, int)> own = [.. all.Where(one => named.IsEmpty || named.Contains(one.Name)).Select(static one => (one.Host, one.Port))];
         return [.. all.Where(one => one.IsPaused && own.Contains((one.Host, one.Port))).Select(static one => Resume(one.Name))];
     }
+
+    private static string Pause(string database) => $"PAUSE {Quote(database)}";
 
     private static string Resume(string database) => $"RESUME {Quote(database)}";
 

@@ -12,25 +12,28 @@ internal sealed class PgBouncer : IAsyncDisposable
     public const string Database = "app";
     /// <summary>The database of another cluster.</summary>
     public const string Foreign = "elsewhere";
-    private const string Shipped = "packaging/pgbouncer.ini", Admin = "patroni", AdminPassword = "of the console";
+    public const string Admin = "patroni", AdminPassword = "of the console";
+    private const string Shipped = "packaging/pgbouncer.ini";
+    private readonly string consoleHost;
     private readonly Process process;
 
-    private PgBouncer(Process process, int port) => (this.process, Port) = (process, port);
+    private PgBouncer(Process process, int port, string consoleHost) => (this.process, Port, this.consoleHost) = (process, port, consoleHost);
 
     public int Port { get; }
 
     public string Host => $"127.0.0.1:{Port}";
 
-    /// <summary>Starts one whose database is where <paramref name="primaryPort"/> leads.</summary>
-    public static async Task<PgBouncer> StartAsync(TestCluster cluster, int primaryPort)
+    /// <summary>Starts one whose database is where <paramref name="primaryPort"/> leads; with a shared port, one of several processes.</summary>
+    public static async Task<PgBouncer> StartAsync(TestCluster cluster, int primaryPort, int? sharedPort = null)
     {
-        int port = Ports.Free();
-        string name = Path.Combine(cluster.Root, $"pgbouncer{port}"), users = $"{name}.txt";
+        int own = Ports.Free(), port = sharedPort ?? own;
+        string name = Path.Combine(cluster.Root, $"pgbouncer{own}"), users = $"{name}.txt";
+        string sharing = sharedPort is null ? "" : $" {Directory.CreateDirectory(name).FullName}\nso_reuseport = 1\nstats_users = postgres";
         string text = Repository.Read(Shipped);
         foreach ((string there, string here) in new[]
         {
             ("host=10.0.0.10 port=5000 dbname=app", $"host=127.0.0.1 port={primaryPort} dbname=postgres\n{Foreign} = host=127.0.0.1 port=1"),
-            ("listen_addr = *", "listen_addr = 127.0.0.1\nunix_socket_dir ="),
+            ("listen_addr = *", $"listen_addr = 127.0.0.1\nunix_socket_dir ={sharing}"),
             ("listen_port = 6432", $"listen_port = {port}"), ("/etc/pgbouncer/userlist.txt", users),
         })
             text = text.Contains(there, StringComparison.Ordinal)
@@ -44,7 +47,7 @@ internal sealed class PgBouncer : IAsyncDisposable
         ProcessStartInfo start = Product.Prepare(cluster.Root, "/bin/sh",
             ["-c", "log=$1; shift; exec env \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", $"{name}.log", $"LD_LIBRARY_PATH={libraries}",
                 Path.Combine(root, "usr/sbin/pgbouncer"), $"{name}.ini"]);
-        return new(Process.Start(start)!, port);
+        return new(Process.Start(start)!, port, sharedPort is null ? "127.0.0.1" : name);
     }
 
     /// <summary>The section <c>pooler</c> of the nodes that know these poolers.</summary>
@@ -68,9 +71,23 @@ internal sealed class PgBouncer : IAsyncDisposable
         return rows.Single(row => row[0] == database)[Array.IndexOf(rows[0], "paused")] == "1";
     }
 
+    /// <summary>Whether the whole process is paused. Before version 1.19 only a refused PAUSE shows that.</summary>
+    public async Task<bool> IsPausedAsWholeAsync() => (await Shell.RunAsync(Psql, Arguments("PAUSE", "RESUME"))).ExitCode == 1;
+
     /// <summary>Gives an order in its console.</summary>
-    public Task<string> OrderAsync(string order) => Shell.MustAsync(Path.Combine(Product.PostgresBinaries, "psql"), "-X", "-w", "-A", "-P", "footer=off",
-        "-d", $"host=127.0.0.1 port={Port} user={Admin} password='{AdminPassword}' dbname=pgbouncer", "-c", order);
+    public Task<string> OrderAsync(string order) => Shell.MustAsync(Psql, Arguments(order));
+
+    /// <summary>Waits until its console answers.</summary>
+    public Task ListensAsync() =>
+        Wait.UntilAsync($"the pooler {Host} to listen", async () => (await Shell.RunAsync(Psql, Arguments("SHOW VERSION"))).ExitCode == 0);
+
+    private static string Psql => Path.Combine(Product.PostgresBinaries, "psql");
+
+    private string[] Arguments(params string[] orders) =>
+    [
+        "-X", "-w", "-A", "-P", "footer=off", "-v", "ON_ERROR_STOP=1",
+        "-d", $"host={consoleHost} port={Port} user={Admin} password='{AdminPassword}' dbname=pgbouncer", .. orders.Select(static order => $"--command={order}"),
+    ];
 
     /// <summary>Waits until an application is served.</summary>
     public Task ServesAsync() => Wait.UntilAsync($"the pooler {Host} to lead to the primary", async () =>
