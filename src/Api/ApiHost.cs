@@ -169,6 +169,7 @@ public sealed class ApiHost : IAsyncDisposable
         app.MapMetrics(api);
         app.MapSlots(api, access);
         app.MapSite(api);
+        app.MapPoolers(api);
         app.MapFailsafe(api, access);
         app.MapConfig(api, access);
         app.MapHandover(api, access);

@@ -31,6 +31,8 @@ internal static class SwitchoverCheck
         if (view.Document["scheduled_switchover"] is SettingMap planned) notes.Add($"a switchover is scheduled for {SettingReader.Text(planned["at"])}");
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
+        if (answer is not null && ClusterView.Api(leader) is { } primary)
+            AddPoolers(name, await cluster.Api.TryGetAsync(primary, "/poolers", cancellation), notes, refusals);
 
         foreach (var (member, behind) in fit) terminal.Output.WriteLine($"ok    {member} could take over from {name}; it is {SlotTable.Size(behind)} behind");
         foreach (var note in notes) terminal.Output.WriteLine($"note  {note}");
@@ -52,6 +54,18 @@ internal static class SwitchoverCheck
         }
 
         return (fit, unfit);
+    }
+
+    /// <summary>The primary's agent logs in, because the switchover uses its settings and its network. An older agent lists no poolers.</summary>
+    private static void AddPoolers(string name, ApiAnswer? answer, List<string> notes, List<string> refusals)
+    {
+        if (answer is null) refusals.Add($"{name} did not finish logging in to its poolers in time; check that they answer");
+        foreach (var pooler in (((answer?.Json as SettingMap)?["poolers"] as SettingList)?.Items ?? []).OfType<SettingMap>())
+        {
+            var (state, reason) = (SettingReader.Text(pooler["state"]), SettingReader.Text(pooler["reason"]));
+            if (state == "refused") refusals.Add($"{reason}; check pooler.username and pooler.password on {name}");
+            else if (state == "unreachable") notes.Add($"the pooler {SettingReader.Text(pooler["name"])} would not be paused: {reason}");
+        }
     }
 
     /// <summary>What the primary has to finish, or leaves behind.</summary>
