@@ -282,8 +282,10 @@ public static partial class NodeDecisions
             : AttemptsOf(view, ActionKind.Rewind) is not null ? (ActionKind.Rewind, "pg_rewind failed")
             : AttemptsOf(view, ActionKind.StartStandby) is not null ? (ActionKind.StartStandby, "PostgreSQL does not start")
             : null;
+        if (view is { Data: UnusableData unusable, Server: ServerStopped, Disks.IsTroubled: false }) return unusable.Reason;
         if (failing is { } found) return $"{found.what}: {WhyLater(view, found.kind)}";
         if (view.MissingWal is { } missing) return WhyNotElectable(view, missing);
+        if (WhyStoppedInPause(view) is { } paused) return paused;
         if (IsCutOffFromRemote(view))
             return $"nothing comes from the remote primary{(view.RemoteProblem.Length > 0 ? $" ({view.RemoteProblem})" : "")}: the cluster keeps what it has";
         return view.Server is StandbyServer && CircleOf(view) is { } circle ? $"replicatefrom leads in a circle ({circle}): the leader is followed" : null;
