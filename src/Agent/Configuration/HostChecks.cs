@@ -66,6 +66,13 @@ public static class HostChecks
                 "cannot be held: the agent needs CAP_NET_ADMIN and CAP_NET_RAW; packaging/vip.conf gives them to the systemd unit (docs/vip.md)");
         }
 
+        // Without their logs the first members would form a new group below the mount point.
+        string raft = node.Raft.DataDirectory;
+        if (MountTable.Host.FindUnmounted(raft) is { } point && !(Directory.Exists(raft) && Directory.EnumerateFiles(raft).Any()))
+        {
+            Add(node, problems, "raft.data_dir", $"{point} is not mounted: mount it, or remove its line from {MountTable.Host.ConfiguredFile}");
+        }
+
         return problems;
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
@@ -13,7 +14,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// Knows what the data directory holds. It is read anew when an action began or a postmaster ended since, and what a running server says of it is newer. For
 /// the thread of the looks, but for what says otherwise.
 /// </summary>
-internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, OwnerKeeper owner)
+internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName self, OwnerKeeper owner)
 {
     private const int HistoryEntries = 32;
     private const long UnusableIntervalMs = 1000;
@@ -21,6 +22,7 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     private string markedGroup = "";
     private bool isForgotten;
     private bool isNotOurs;
+    private bool areVolumesRecorded, areSocketLocksChecked;
     private (long ActionNumber, long Exits) inspectedAt = (-1, -1);
     private long inspectedAtMs;
     private long exits;
@@ -65,9 +67,9 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
     /// <summary>Looks while nothing runs in it.</summary>
     internal async Task LookAsync(long actionNumber, CancellationToken cancellation)
     {
-        // Before the first file of the directory is read or written: another host may have it.
-        DirectoryOwnership ownership = owner.Current is { IsOwn: true } known ? known : owner.Look();
-        if (ownership.Problem is { } notOurs)
+        // Before the first file of the directory is read or written: another host may have it, also when its volume was mounted a moment ago.
+        DirectoryOwnership ownership = Data is PresentData && owner.Current is { IsOwn: true } known ? known : owner.Look();
+        if ((ownership.Problem ?? instance.Volumes?.WhyMissing(instance.Settings)) is { } notOurs)
         {
             isNotOurs = true;
             Data = new UnusableData(notOurs);
@@ -75,8 +77,23 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         else
         {
             await InspectOwnAsync(actionNumber, cancellation);
+            areVolumesRecorded = false;
+            if (Data is PresentData or UnfinishedData && !IsActionRunning()) await RemoveStaleLocksAsync(cancellation);
         }
     }
+
+    private async Task RemoveStaleLocksAsync(CancellationToken cancellation)
+    {
+        if (StaleLockFiles.RemovePidFile(instance.Controller) is { } pidFile) LogStaleLock(instance.Logger<InstanceObserver>(), pidFile);
+        // Only once, because it starts a program, and a power loss ends the agent too.
+        if (areSocketLocksChecked) return;
+        foreach (string file in await StaleLockFiles.RemoveSocketLocksAsync(instance.Settings, instance.Controller, cancellation))
+            LogStaleLock(instance.Logger<InstanceObserver>(), file);
+        areSocketLocksChecked = true;
+    }
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Removed the stale lock file {Path}")]
+    private static partial void LogStaleLock(ILogger logger, string path);
 
     /// <summary>
     /// What a running postmaster works in is looked at whoever else has the directory: it may have to be fenced. While it runs no other data can take their
@@ -125,6 +142,7 @@ internal sealed class DirectoryObserver(LocalInstance instance, NodeName self, O
         }
         // Tablespaces come and go while PostgreSQL runs.
         DateTime changed = Directory.GetLastWriteTimeUtc(Path.Combine(instance.Settings.DataDir, "pg_tblspc"));
+        if (changed != attachedAt || !areVolumesRecorded) areVolumesRecorded = instance.Volumes?.Record(instance.Settings.DataDir) ?? true;
         if (changed == attachedAt) return;
         attachedAt = changed;
         AttachedDirectories.Learn(instance.Settings, status.SystemIdentifier, status.MajorVersion);

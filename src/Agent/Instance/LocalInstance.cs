@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
@@ -34,6 +35,9 @@ public sealed class LocalInstance : IAsyncDisposable
 
     /// <summary>Watches recovery without SQL.</summary>
     public RecoveryMonitor Recovery { get; } = new();
+
+    /// <summary>Knows which volumes must be mounted; null where the directory is only observed.</summary>
+    public DataVolumes? Volumes { get; init; }
 
     /// <summary>Settings in force.</summary>
     public PostgresSettings Settings => parts.Settings;

@@ -5,6 +5,7 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Agent.Watchdogs;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
@@ -32,7 +33,7 @@ internal sealed class NodeParts : IAsyncDisposable
         PostgresSettings settings = ConfigurationKeeper.LastKnown(files.Current);
         Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger<GuardKeeper>());
         Watchdog = new(() => files.Current.Watchdog, loggers.CreateLogger<WatchdogKeeper>());
-        Instance = new(settings, Guard, loggers);
+        Instance = new(settings, Guard, loggers) { Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host) };
         Alone = new(Guard.Files);
         Owner = new(() => Instance.Settings.DataDir, voter.Self, LookAgain, loggers.CreateLogger<OwnerKeeper>()) { Alone = Alone.Take };
         Looks = new(voter, new(Instance, voter.Self, Owner));
@@ -44,7 +45,7 @@ internal sealed class NodeParts : IAsyncDisposable
             loggers.CreateLogger<ActionExecutor>())
         {
             CurrentState = () => voter.Cluster.Current.State,
-            WhyNotOurs = () => Owner.Look().Problem,
+            WhyNotOurs = () => Owner.Look().Problem ?? Instance.Volumes.WhyMissing(Instance.Settings),
             SettingsOf = dynamic => AgentSettings.ForPostgres(files.Current, dynamic),
         };
         Fencing = new(Instance.Controller, Guard, Actions, Looks.Trigger, Log);
