@@ -23,6 +23,8 @@ public sealed class ContainerPauseTests
 
             node.Start();
             await Wait.UntilAsync("the new agent to hold the lease", () => node.PassesAsync("/leader"));
+            await Wait.UntilAsync("the note to name the pause", async () =>
+                (await node.GetAsync("/patroni")).Json?["raft"]?["note"]?.ToString().Contains("patroni-raft resume", StringComparison.Ordinal) == true);
             Assert.Empty(node.PostgresProcesses);
             Assert.Equal(0, (await cluster.CommandAsync("restart", TestCluster.Scope, node.Name, "--force")).ExitCode);
             await cluster.PrimaryAsync();

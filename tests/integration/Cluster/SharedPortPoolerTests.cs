@@ -13,6 +13,41 @@ public sealed class SharedPortPoolerTests
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(Wait.Seconds);
 
+    [Fact]
+    public Task Check_tests_the_login_and_switchover_leaves_no_process_paused() => WithProcessesAsync(static async (cluster, processes) =>
+    {
+        cluster.Document["pooler"] = PgBouncer.Section(processes[0]);
+        cluster.Document["pooler"]!["password"] = "wrong";
+        cluster.Document["pooler"]!["pause_timeout"] = 30;
+        cluster.Document["pooler"]!["resume_timeout"] = 120;
+        cluster.WriteFile();
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            await Wait.UntilAsync("the feature level for poolers",
+                async () => (int)(await cluster.StateAsync())["feature_level"]! >= StateMachine.Apply.ClusterStateMachine.ClientsHeldLevel);
+            Task<Printed> CheckAsync() => cluster.CommandAsync("switchover", "--check");
+            await Wait.UntilAsync("the check to name the password",
+                async () => await CheckAsync() is { ExitCode: 1 } check && check.Output.Contains("pooler.password", StringComparison.Ordinal));
+
+            cluster.Document["pooler"]!["password"] = PgBouncer.AdminPassword;
+            cluster.WriteFile();
+            foreach (TestNode node in cluster.Nodes)
+            {
+                node.SignalAgent(ProcessControl.SigHup);
+                await Wait.UntilAsync($"{node.Name} to log in",
+                    async () => (string?)(await node.GetAsync("/poolers")).Json?["poolers"]?[0]?["state"] == "ready");
+            }
+            await Wait.UntilAsync("the check to pass", async () => (await CheckAsync()).ExitCode == 0);
+
+            // As after a pause by an agent that has died since.
+            foreach (PgBouncer process in processes[1..]) await process.OrderAsync($"PAUSE {PgBouncer.Database}");
+            (_, TestNode primary) = await cluster.SwitchOverAsync();
+            await primary.EventTimeAsync(0, "clients_resumed");
+            Assert.DoesNotContain(true, await PausedAsync(processes, namesDatabase: true));
+        });
+    });
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
