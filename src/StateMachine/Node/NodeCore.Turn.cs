@@ -64,7 +64,8 @@ public sealed partial class NodeCore
             Decision = decision,
             View = view,
             IsRegistered = isRegistered,
-            LooksAgain = hasPostgres && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)),
+            LooksAgain = hasPostgres
+                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)),
             TriesUpstream = next.Source.IsDue,
             WakeAtMs = wakeAtMs,
             Proven = proven,

@@ -14,7 +14,8 @@ public sealed class LostQuorumTests
     private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
 
     private NodeView Unrenewed(long forMs) =>
-        cluster.View(A, new ServerStopped(), Crashed) with { NowMs = Now, Lease = new(cluster.Lease.Epoch, Now - forMs, false), UnrenewedSinceMs = Now - forMs };
+        cluster.View(A, new ServerStopped(), Crashed) with
+        { NowMs = Now, Lease = new(cluster.Lease.Epoch, Now - forMs, false), UnrenewedSinceMs = Now - forMs };
 
     [Fact]
     public void Fenced_primary_is_restarted_read_only_after_retry_timeout()
