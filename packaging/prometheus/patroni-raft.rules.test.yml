@@ -149,6 +149,22 @@ tests:
               summary: The primary n1 in a may not be serving clients
               description: "`patroni-raft list` shows the cause, and whether a standby will take over."
 
+  - name: a member has problems
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_problem{scope="a",name="n2",code="replication.slot"}', values: '1x20'}
+      - {series: 'patroni_raft_problem{scope="a",name="n3",code="rejoin.rewind"}', values: '1x20'}
+    alert_rule_test:
+      - eval_time: 30s
+        alertname: PatroniRaftMemberProblem
+      - eval_time: 3m
+        alertname: PatroniRaftMemberProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n2, code: replication.slot}
+            exp_annotations:
+              summary: n2 of a has the problem replication.slot
+              description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
+
   - name: archive_command fails
     interval: 15s
     input_series:

@@ -69,6 +69,15 @@ groups:
           summary: PostgreSQL of {{ $labels.name }} in {{ $labels.scope }} does not run
           description: "`patroni-raft list` shows its state and a note that says what the agent waits for."
 
+      - alert: PatroniRaftMemberProblem
+        # The codes that are left out have an alert of their own, or name a repair that is under way.
+        expr: patroni_raft_problem{code!~"archive.failing|certificate.trouble|disk.trouble|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|follow.detach-first|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} of {{ $labels.scope }} has the problem {{ $labels.code }}"
+          description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
+
       - alert: PatroniRaftDiskTrouble
         expr: patroni_raft_disk_trouble == 1
         for: 30s

@@ -11,9 +11,13 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10), FeedLimit = TimeSpan.FromMinutes(30);
     private const long FirstPauseMs = 1000;
-    private const int MostFailures = 8, MostFeedFailures = 4;
+    private const int MostFailures = 4;
     private int busy, failures;
     private long pausedUntilMs, endedMs;
+    private volatile string lastingProblem = "";
+
+    /// <summary>What has failed in at least two runs in a row; empty when nothing has.</summary>
+    public string Problem => lastingProblem;
 
     /// <summary>
     /// Whether it makes and moves the logical slots, and nothing else. PostgreSQL waits for every transaction that is open when one is made, which may take
@@ -31,6 +35,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     {
         ImmutableArray<SlotDuty> duties = plan.RemoveAll(
             duty => duty.Step == SlotStep.Keep || KeepsFeeds != duty is { Step: SlotStep.Create or SlotStep.Advance or SlotStep.Mark, Feed: not null });
+        if (duties.IsEmpty) lastingProblem = "";
         if (duties.IsEmpty || Interlocked.Exchange(ref busy, 1) == 1) return;
         // What a run did is seen only by a look that began after it.
         if (lookedMs <= endedMs || BootClock.NowMs < pausedUntilMs) Volatile.Write(ref busy, 0);
@@ -86,7 +91,8 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
             }
             foreach (string problem in changes.Problems) LogProblem(problem);
             // What does not work is tried again less and less often, and each time says why.
-            failures = changes.Problems.IsEmpty ? 0 : Math.Min(failures + 1, KeepsFeeds ? MostFeedFailures : MostFailures);
+            failures = changes.Problems.IsEmpty ? 0 : Math.Min(failures + 1, MostFailures);
+            lastingProblem = failures < 2 ? "" : $"replication slots cannot be maintained ({string.Join("; ", changes.Problems)}); run 'patroni-raft slots'";
             pausedUntilMs = failures == 0 ? 0 : BootClock.NowMs + (FirstPauseMs << failures);
             // WAL that nobody needs any more is removed by a checkpoint only.
             if (changes.Done.Any(static duty => duty.Rule == SlotRule.GivenUp)

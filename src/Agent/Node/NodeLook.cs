@@ -19,6 +19,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
     private const int ReadingLimitMs = 20;
     private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows until that is fixed: see PostgreSQL's log";
+    private readonly StartingStandbyMonitor starting = new(() => parts.Instance.Controller.ReadLog());
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
 
     /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>
@@ -142,16 +143,20 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             TagsJson = MemberTags.WithVip(node.TagsJson, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
             PendingRestartJson = PendingRestart(status),
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
-            Note = parts.Fencing.LeaseProblem.Length > 0
-                ? $"the lease file cannot be written: {parts.Fencing.LeaseProblem}"
-                : parts.Configuration.Trouble(status) is { Length: > 0 } trouble ? trouble
-                : parts.Addresses.Problem.Length > 0 ? parts.Addresses.Problem
-                : seen.TurnedAway.Length > 0 ? $"it gets no WAL, because whom it follows turns it away: {seen.TurnedAway}"
-                : seen.ArchivingFails ? ArchiveNote
-                : voter.Certificates.Trouble,
+            Problems = Problems(seen, status),
             WatchdogFailed = watchdogFailed,
         };
     }
+
+    private ProblemList Problems(Observation seen, InstanceStatus? status) => ProblemList.Of(
+        parts.Fencing.LeaseProblem is { Length: > 0 } lease ? new(ProblemCodes.LeaseFile, $"the lease file cannot be written: {lease}") : null,
+        new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
+        new(ProblemCodes.Address, parts.Addresses.Problem),
+        StartingStandbyMonitor.Refused(seen.TurnedAway),
+        starting.Look(seen, BootClock.NowMs),
+        seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
+        seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
+        new(ProblemCodes.Certificate, voter.Certificates.Trouble));
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
         && status.Port == postgres.Port && status.ListenAddresses.Split(',', StringSplitOptions.TrimEntries).SequenceEqual(postgres.ListenHosts);

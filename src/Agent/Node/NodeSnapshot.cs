@@ -40,6 +40,8 @@ public sealed record NodeSnapshot
     public int ServerVersion { get; init; }
     /// <summary>When the fence of this node's lease starts, CLOCK_BOOTTIME milliseconds; null when it holds no lease it renewed itself.</summary>
     public long? LeaseDeadlineMs { get; init; }
+    /// <summary>When this node applied the last renewal of the lease, whichever member holds it, CLOCK_BOOTTIME milliseconds; 0 when it has not.</summary>
+    public long LeaseAtMs { get; init; }
     /// <summary>Whether failsafe mode carries the primary: here by the promises of the others, on a replica by its own.</summary>
     public bool FailsafeIsActive { get; init; }
     /// <summary>What this node promised in failsafe mode, or null: until then it does not stand for election.</summary>

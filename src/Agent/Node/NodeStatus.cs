@@ -76,6 +76,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Postgres = seen.Status,
             Refusal = (seen.Server as ServerRefusing)?.Reason ?? "",
             ServerVersion = serverVersion,
+            LeaseAtMs = view.LeaseAtMs,
             LeaseDeadlineMs = lease.Held?.FenceStartMs,
             FailsafeIsActive = view.Promise is not null || lease.Held is { ByPromises: true } carried && carried.Permits(now),
             Promise = view.Promise,

@@ -98,7 +98,14 @@ internal sealed partial class WitnessDriver : IDriver
         Self = voter.Self,
         Scope = voter.Configuration.Current.Scope,
         State = voter.Cluster.Current.State,
-        Report = new() { ApiUrl = $"{voter.Configuration.Current.RestApi.Url}/patroni", AgentVersion = Voter.Version, Note = voter.Certificates.Trouble },
+        LeaseAtMs = voter.Cluster.Current.Clock.LeaseAtMs,
+        Report = new()
+        {
+            ApiUrl = $"{voter.Configuration.Current.RestApi.Url}/patroni",
+            AgentVersion = Voter.Version,
+            Note = voter.Certificates.Trouble,
+            Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, voter.Certificates.Trouble)),
+        },
         CertificateTrouble = voter.Certificates.Trouble,
         LastTurnMs = BootClock.NowMs,
         DcsLastSeenUnixSeconds = lastSeenUnixSeconds,

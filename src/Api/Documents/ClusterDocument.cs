@@ -16,6 +16,9 @@ internal static class ClusterDocument
     /// <summary>The state of a member that does not report: what its PostgreSQL does nobody knows.</summary>
     private const string Absent = "absent";
 
+    /// <summary>The state of the other members on a node that has had no quorum for a ttl.</summary>
+    private const string Unknown = "unknown";
+
     public static void Write(PythonJsonWriter writer, NodeSnapshot snapshot)
     {
         ClusterState state = snapshot.State;
@@ -24,7 +27,7 @@ internal static class ClusterDocument
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
         foreach (Member member in state.Members.Values)
         {
-            WriteMember(writer, state, member, leaderLsn);
+            WriteMember(writer, snapshot, member, leaderLsn);
         }
         writer.EndArray();
         if (state.Settings.Pause) writer.Key("pause").Boolean(true);
@@ -41,30 +44,40 @@ internal static class ClusterDocument
     }
 
     /// <summary>A member's role as lists show it.</summary>
-    public static string RoleOf(ClusterState state, Member member)
+    private static string RoleOf(ClusterState state, NodeName? leader, Member member)
     {
         DynamicConfiguration settings = state.Settings;
         // Who writes is no standby's leader, whatever the configuration says.
-        if (member.Name == state.Leader) return settings.IsStandbyCluster && member.Report.Role != PostgresRole.Primary ? "standby_leader" : "leader";
+        if (member.Name == leader) return settings.IsStandbyCluster && member.Report.Role != PostgresRole.Primary ? "standby_leader" : "leader";
         if (settings.SynchronousMode == SynchronousMode.Off || !state.Sync.Contains(member.Name, member.Report.Incarnation)) return "replica";
         return settings.SynchronousMode == SynchronousMode.Quorum ? "quorum_standby" : "sync_standby";
     }
 
-    private static void WriteMember(PythonJsonWriter writer, ClusterState state, Member member, Lsn leaderLsn)
+    private static void WriteMember(PythonJsonWriter writer, NodeSnapshot snapshot, Member member, Lsn leaderLsn)
     {
+        ClusterState state = snapshot.State;
+        bool isOwn = member.Name == snapshot.Self && IsolatedView.Applies(snapshot);
+        if (isOwn) member = member with { Report = snapshot.Report, Presence = MemberPresence.Alive };
         long? absentSince = StateReadings.AbsentSinceUnixMs(state, member);
+        string? silence = absentSince is not null ? Absent : !isOwn && IsolatedView.AreOthersUnknown(snapshot) ? Unknown : null;
         // What it said of itself last is the past, but for its addresses and its timeline, which tools read of every member.
-        MemberReport report = absentSince is null ? member.Report
-            : member.Report with { ReplicationState = "", PendingRestartJson = "", ReceiveLsn = default, ReplayLsn = default, ActionProgress = "", Note = "" };
-        string role = RoleOf(state, member);
+        MemberReport report = silence is null ? member.Report : member.Report with
+        {
+            ReplicationState = "",
+            PendingRestartJson = "",
+            ReceiveLsn = default,
+            ReplayLsn = default,
+            ActionProgress = "",
+            Note = "",
+            Problems = default,
+        };
+        ProblemList problems = isOwn ? ProblemsDocument.Of(snapshot) : ProblemList.In(report);
+        NodeName? leader = IsolatedView.Leader(snapshot);
+        string role = RoleOf(state, leader, member);
         writer.BeginObject();
         writer.Key("name").Text(member.Name.Value);
         writer.Key("role").Text(role);
-        writer.Key("state")
-            .Text(
-                absentSince is not null
-                    ? Absent
-                    : role != "leader" && report.ReplicationState.Length > 0 ? report.ReplicationState : PostgresText.Of(report.State));
+        writer.Key("state").Text(silence ?? (role != "leader" && report.ReplicationState.Length > 0 ? report.ReplicationState : PostgresText.Of(report.State)));
         writer.Key("api_url").Text(report.ApiUrl);
         if (report.Host.Length > 0)
         {
@@ -73,7 +86,7 @@ internal static class ClusterDocument
         }
         // Of what is stopped, too: check_patroni reads it of every replica that it complains about, and fails without it.
         if (report.Timeline.IsKnown
-            && (absentSince is not null
+            && (silence is not null
                 || report.State is PostgresState.Running or PostgresState.Stopped or PostgresState.Crashed or PostgresState.StartFailed))
             writer.Key("timeline").Number(report.Timeline.Value);
         if (report.PendingRestartJson.Length > 0)
@@ -84,19 +97,20 @@ internal static class ClusterDocument
         if (member.ScheduledRestart is { } restart) RestartDocument.Write(writer.Key("scheduled_restart"), restart, withPostmaster: true);
         if (MemberTags.OwnJson(report.TagsJson) is { Length: > 2 } tags) writer.Key("tags").Raw(tags);
         if (MemberTags.Of(report).Site is { } site) writer.Key("site").Text(site);
-        if (absentSince is null && MemberTags.Of(report).Vip is { } vip) writer.Key("vip").Text(vip);
-        if (member.Name != state.Leader)
+        if (silence is null && MemberTags.Of(report).Vip is { } vip) writer.Key("vip").Text(vip);
+        if (member.Name != leader)
         {
             WriteLag(writer, "receive_lsn", "receive_lag", report.ReceiveLsn, leaderLsn);
             WriteLag(writer, "replay_lsn", "replay_lag", report.ReplayLsn, leaderLsn);
             WriteLag(writer, "lsn", "lag", report.ReachedLsn, leaderLsn);
         }
-        if (report.ActionProgress.Length > 0 || report.Note.Length > 0 || absentSince is not null || member.IsSetAside)
+        if (report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside)
         {
             writer.Key("raft").BeginObject();
             if (absentSince is { } since) writer.Key("absent_since").Text(PythonTime.IsoFormat(since));
             if (report.ActionProgress.Length > 0) writer.Key("job").Text(report.ActionProgress);
             if (report.Note.Length > 0) writer.Key("note").Text(report.Note);
+            ProblemsDocument.Write(writer, problems);
             ModeDocument.Write(writer, member);
             writer.EndObject();
         }

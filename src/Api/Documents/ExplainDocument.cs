@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Text.Json;
+using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
@@ -19,27 +19,31 @@ internal sealed class ExplainDocument(ApiContext api)
 
     public void Write(PythonJsonWriter writer, long limit)
     {
-        ClusterState state = api.View.State;
-        Situation now = Situations.Of(state, state.Events, Voters(state), api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
+        StatusView view = api.View;
+        ClusterState state = view.State;
+        long? leaseAgeMs = LeaseAgeMs(view.Origin);
+        Situation now = Situations.Of(state, state.Events, Voters(state), api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds(), leaseAgeMs);
         writer.BeginObject();
         writer.Key("now").Raw(JsonSerializer.SerializeToUtf8Bytes(now, StoryJson.Default.Situation));
         writer.Key("takeover").BeginArray();
         foreach (Member member in state.Members.Values)
-            if (member.Name != state.Leader) WriteTakeover(writer, state, member);
+            if (member.Name != state.Leader) WriteTakeover(writer, state, member, isLeaderLost: now.Failover is not null);
         writer.EndArray();
         writer.Key("changes").BeginArray();
         foreach (LeadershipStory story in Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue)))
             writer.Raw(JsonSerializer.SerializeToUtf8Bytes(story, StoryJson.Default.LeadershipStory));
         writer.EndArray();
+        if (leaseAgeMs is { } age) writer.Key("lease_age_ms").Number(age);
         writer.Key("last_id").Number(state.EventCount);
         writer.EndObject();
     }
 
-    private static void WriteTakeover(PythonJsonWriter writer, ClusterState state, Member member)
+    private long? LeaseAgeMs(NodeSnapshot snapshot) =>
+        snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, api.Node.NowMs - snapshot.LeaseAtMs) : null;
+
+    private static void WriteTakeover(PythonJsonWriter writer, ClusterState state, Member member, bool isLeaderLost)
     {
-        bool primaryRuns = state.Leader is { } leader
-            && state.Members.TryGetValue(leader, out Member? primary) && primary is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
-        string? unfit = SwitchoverRules.WhyUnfit(state, member, (state.Leadership as Led)?.Promotion.Timeline ?? default, primaryRuns);
+        string? unfit = Succession.WhyUnfit(state, member, isLeaderLost);
         Lsn position = member.Report.ReachedLsn;
         writer.BeginObject();
         writer.Key("name").Text(member.Name.Value);

@@ -30,6 +30,7 @@ internal sealed class RaftMetrics
     private readonly Gauge slotStatus;
     private readonly Gauge maintenance;
     private readonly Gauge fenced;
+    private readonly Gauge problem;
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
     private readonly Gauge archivingFails;
@@ -69,6 +70,7 @@ internal sealed class RaftMetrics
             labelNames: ["slot", "status"]);
         maintenance = make.CreateGauge("patroni_raft_maintenance", "Value is 1 if an operator took this node into maintenance, 0 otherwise.");
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if an operator fenced this node, so that its PostgreSQL stays stopped, 0 otherwise.");
+        problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each problem that this node has now; the label is its code.", labelNames: ["code"]);
         diskTrouble = make.CreateGauge(
             "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, so that it does not lead, 0 otherwise.");
         primaryStalled = make.CreateGauge("patroni_raft_primary_stalled",
@@ -119,6 +121,12 @@ internal sealed class RaftMetrics
         foreach (string address in known?.Addresses ?? []) vip.WithLabels(address).Set(known!.Here.Contains(address) ? 1 : 0);
     }
 
+    private void SetProblems(ProblemList problems)
+    {
+        foreach (string[] labels in problem.GetAllLabelValues().ToArray()) problem.RemoveLabelled(labels);
+        foreach (MemberProblem one in problems.Items) problem.WithLabels(one.Code).Set(1);
+    }
+
     /// <summary>All of them in Prometheus' text format, with the figures of a snapshot.</summary>
     public byte[] Write(NodeSnapshot snapshot)
     {
@@ -140,6 +148,7 @@ internal sealed class RaftMetrics
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
+            SetProblems(ProblemsDocument.Of(snapshot));
             SetVip(snapshot.Vip);
             syncStandbys.Set(sync.Confirmed);
             syncQuorum.Set(snapshot.State.Sync.Quorum);

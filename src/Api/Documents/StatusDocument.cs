@@ -133,6 +133,7 @@ internal static class StatusDocument
         if (snapshot.Postgres?.Transactions is { } open && (open.OldestSeconds >= NotableSeconds || open.Prepared > 0))
             WriteTransactions(writer.Key("transactions"), open);
         if (snapshot.Report.Note.Length > 0) writer.Key("note").Text(snapshot.Report.Note);
+        ProblemsDocument.Write(writer, ProblemsDocument.Of(snapshot));
         if (snapshot.Report.DiskTrouble.Length > 0) writer.Key("disk_trouble").Text(snapshot.Report.DiskTrouble);
         if (snapshot.CertificateTrouble.Length > 0) writer.Key("certificate_trouble").Text(snapshot.CertificateTrouble);
         if (snapshot.State.Members.GetValueOrDefault(snapshot.Self) is { } self) ModeDocument.Write(writer, self);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -40,7 +41,8 @@ public sealed class ClusterClient : IDisposable
     public async Task<ClusterView> ReadAsync(CancellationToken cancellation)
     {
         var status = (await Api.GetAsync("/patroni", cancellation)).Json as SettingMap;
-        if (IsCutOff(status) && !await TurnToMajorityAsync(cancellation))
+        var isAlone = IsCutOff(status) && !await TurnToMajorityAsync(cancellation);
+        if (isAlone)
         {
             warn("no node that answers has contact with a majority of the group; this is what they knew last");
         }
@@ -54,7 +56,11 @@ public sealed class ClusterClient : IDisposable
 
         var view = Learn(cluster);
         view = ClusterView.From(cluster, Identifier(status) ?? await LeadersIdentifierAsync(view, cancellation));
-        return view with { Scope = view.Scope.Length > 0 ? view.Scope : Scope ?? "" };
+        return view with
+        {
+            Scope = view.Scope.Length > 0 ? view.Scope : Scope ?? "",
+            HasNoQuorum = isAlone && ClusterView.Problems(status!).Any(static problem => problem.Code == ProblemCodes.NoQuorum),
+        };
     }
 
     /// <summary>The dynamic configuration.</summary>

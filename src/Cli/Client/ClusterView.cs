@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -25,8 +26,21 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     /// <summary>Since when a member does not report; <c>null</c> for one that does.</summary>
     public static string? AbsentSince(SettingMap member) => SettingReader.Text(member.Section("raft")["absent_since"]);
 
+    /// <summary>The problems in a member or in a status document. An agent of an earlier version tells only its note.</summary>
+    public static ImmutableArray<MemberProblem> Problems(SettingMap member)
+    {
+        var raft = member.Section("raft");
+        return raft["problems"] is SettingList list
+            ? [.. list.Items.OfType<SettingMap>()
+                .Select(static one => new MemberProblem(SettingReader.Text(one["code"]) ?? "", SettingReader.Text(one["message"]) ?? ""))]
+            : SettingReader.Text(raft["note"]) is { Length: > 0 } note ? [new(ProblemCodes.Unclassified, note)] : [];
+    }
+
     /// <summary>The member that holds the lease.</summary>
     public SettingMap? Leader => Members.FirstOrDefault(m => Role(m).EndsWith("leader", StringComparison.Ordinal));
+
+    /// <summary>Whether no node that answers has contact with a majority of the Raft group, and that has lasted longer than an election.</summary>
+    public bool HasNoQuorum { get; init; }
 
     /// <summary>No automatic failover.</summary>
     public bool IsPaused => SettingReader.Boolean(Document["pause"]) == true;

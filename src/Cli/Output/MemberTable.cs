@@ -1,6 +1,7 @@
 using System.Globalization;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -51,6 +52,7 @@ public static class MemberTable
         // A sentence would tear a table apart: it stands below.
         var drawn = format is MemberFormat.Pretty or MemberFormat.Topology;
         if (!drawn && view.All.Any(m => Note(m).Length > 0)) columns = [.. columns, "Note"];
+        if (!drawn && view.All.Any(static m => Codes(m).Length > 0)) columns = [.. columns, "Problems"];
         var withPort = WithPort(view);
         var rows = members.Select(m => columns.Select(c => Cell(view, m.Member, m.Name, c, format, withPort)).ToArray()).ToList();
         return format switch
@@ -102,6 +104,7 @@ public static class MemberTable
         "Pending restart reason" => Of(Reasons(member, format)),
         "Scheduled restart" => Of(Schedule(member)),
         "Note" => Of(Note(member)),
+        "Problems" => Of(Codes(member)),
         _ => member[Key(column)] ?? Of(""),
     };
 
@@ -153,6 +156,9 @@ public static class MemberTable
         ClusterView.AbsentSince(member) is { } since ? $"absent since {since}" : SettingReader.Text(member.Section("raft")["note"]) ?? "",
     }.Concat(Orders(member)).Where(static note => note.Length > 0));
 
+    private static string Codes(SettingMap member) =>
+        string.Join(',', ClusterView.Problems(member).Select(static problem => problem.Code).Where(static code => code != ProblemCodes.Unclassified));
+
     /// <summary>What operators ordered of a member, a phrase each.</summary>
     public static IEnumerable<string> Orders(SettingMap member) =>
         new[] { Order(member, "maintenance", "in maintenance"), Order(member, "fence", "fenced") }.Where(static order => order.Length > 0);
@@ -170,7 +176,11 @@ public static class MemberTable
     }
 
     private static string Notes(ClusterView view) =>
-        string.Concat(view.All.Where(m => Note(m).Length > 0).Select(m => $" {ClusterView.Name(m)}: {Note(m)}\n"));
+        string.Concat(view.All.SelectMany(static m => NoteLines(m).Select(line => $" {ClusterView.Name(m)}: {line}\n")));
+
+    private static IEnumerable<string> NoteLines(SettingMap member) => Codes(member).Length > 0
+        ? ClusterView.Problems(member).Select(static problem => problem.Describe()).Concat(Orders(member))
+        : Note(member) is { Length: > 0 } note ? [note] : [];
 
     private static string ServiceInfo(SettingMap cluster)
     {

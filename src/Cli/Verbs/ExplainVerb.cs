@@ -4,6 +4,8 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Command = System.CommandLine.Command;
 
@@ -42,14 +44,21 @@ internal static class ExplainVerb
             }
 
             var chosen = Choose(stories, parsed.GetValue(which), parsed.GetValue(epoch), parsed.GetValue(timeline));
-            var explanation = chosen is not null ? new Explanation(null, [chosen]) : new Explanation(
-                Situations.Of(ReplicatedState.Parse(await ReadAsync(cluster, survey, "/state", stop)), events, survey.Health,
-                    DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
-                [.. stories.Take(1)]);
+            var explanation = chosen is not null
+                ? new Explanation(null, [chosen])
+                : new Explanation(await NowAsync(cluster, survey, events, stop), [.. stories.Take(1)]);
             terminal.Output.Write(parsed.GetValue(format) == "json" ? Text(explanation) : StoryText.Render(explanation, TimeZoneInfo.Local));
             return 0;
         });
         root.Subcommands.Add(command);
+    }
+
+    private static async Task<Situation> NowAsync(ClusterClient cluster, GroupSurvey survey, ImmutableArray<EventRecord> events, CancellationToken cancellation)
+    {
+        var state = ReplicatedState.Parse(await ReadAsync(cluster, survey, "/state", cancellation));
+        // A node measures the age of the lease, because the clock of this machine may be wrong.
+        var told = survey.Best is { } best ? (await cluster.Api.TryGetAsync(best, "/explain?limit=0", cancellation))?.Json as SettingMap : null;
+        return Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), SettingReader.Integer(told?["lease_age_ms"]));
     }
 
     private static Option<string> Format()

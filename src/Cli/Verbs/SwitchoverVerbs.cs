@@ -67,6 +67,12 @@ internal static class SwitchoverVerbs
         using var opened = cluster;
         terminal.Output.WriteLine("Current cluster topology");
         ClusterVerb.PrintMembers(view, terminal);
+        if (view.HasNoQuorum)
+        {
+            throw new CliException($"The Raft group has no quorum, so no {wish.Action} can be decided. Start or reconnect the missing voters; "
+                + "if they are lost for good, see 'patroni-raft raft force-new-cluster'");
+        }
+
         wish = await AskAsynchronousAsync(cluster, Complete(wish, view, terminal), view, terminal, cancellation);
 
         var at = wish.IsSwitchover ? ClusterVerb.Scheduled(wish.Scheduled) : null;

@@ -65,7 +65,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
     private static (string Text, Paint Paint) Situation(ClusterSight sight, long nowMs)
     {
         var now = sight.Explained.Section("now");
-        if (SettingReader.Text(now["kind"]) != nameof(SituationKind.Led) || sight.State.Leader is not { } leader)
+        if (SettingReader.Text(now["kind"]) != nameof(SituationKind.Led) || now["failover"] is SettingMap || sight.State.Leader is not { } leader)
         {
             return (SettingReader.Text(now["headline"]) ?? "The node does not say who leads", Paint.Bad);
         }
@@ -190,7 +190,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
             yield return $"could not take over: {unfit}";
         var raft = member.Section("raft");
         if (SettingReader.Text(raft["job"]) is { Length: > 0 } job) yield return job;
-        if (SettingReader.Text(raft["note"]) is { Length: > 0 } note) yield return note;
+        foreach (var problem in ClusterView.Problems(member)) yield return problem.Describe();
         if (SettingReader.Boolean(member["pending_restart"]) == true) yield return "its configuration waits for a restart";
     }
 

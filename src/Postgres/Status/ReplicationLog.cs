@@ -19,6 +19,10 @@ public static partial class ReplicationLog
         return (last["segment"].Value, last["slot"].Success ? $"replication slot {last["slot"].Value} {problem}" : "");
     }
 
+    /// <summary>Whether the text mentions any attempt to get WAL whose outcome the other methods can judge.</summary>
+    /// <param name="text">The end of the log, in any of its formats.</param>
+    public static bool HasAttempt(string text) => Attempt().IsMatch(text);
+
     /// <summary>
     /// Why whom it follows let it not even connect at the newest attempt, in PostgreSQL's words; empty when it did, when nobody answered there, or when
     /// PostgreSQL was just starting or stopping there.

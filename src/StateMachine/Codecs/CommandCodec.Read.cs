@@ -121,12 +121,20 @@ public static partial class CommandCodec
     {
         MemberReport report = ReadReport(ref r) with
         {
+            Problems = ReadProblems(ref r),
             IsReverted = r.Bool(),
             CannotReachLeader = r.Bool(),
             CannotReachRemote = r.Bool(),
             Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };
         return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
+    }
+
+    private static ProblemList ReadProblems(ref WireReader r)
+    {
+        var problems = ImmutableArray.CreateBuilder<MemberProblem>(r.Count(8));
+        for (int i = 0; i < problems.Capacity; i++) problems.Add(new(r.Text(), r.Text()));
+        return new(problems.MoveToImmutable());
     }
 
     private static DataContinuity ReadContinuity(ref WireReader r) => r.Enum<DataContinuity>() is not DataContinuity.Continuous and var continuity

@@ -192,7 +192,7 @@ public static partial class CommandCodec
 
     /// <summary>Whether the report has a field of feature level 7. Other reports keep the form that earlier versions read.</summary>
     private static bool IsExtended(MemberReport report) =>
-        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote;
+        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty;
 
     private static void WriteReport(WireWriter w, MemberReport r)
     {
@@ -219,6 +219,12 @@ public static partial class CommandCodec
         w.Text(r.DiskTrouble);
         w.Bool(r.WatchdogFailed);
         if (!IsExtended(r)) return;
+        w.Int32(r.Problems.Items.Length);
+        foreach (MemberProblem problem in r.Problems.Items)
+        {
+            w.Text(problem.Code);
+            w.Text(problem.Message);
+        }
         w.Bool(r.IsReverted);
         w.Bool(r.CannotReachLeader);
         w.Bool(r.CannotReachRemote);

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Patroni.Raft.StateMachine.Events;
@@ -17,6 +18,7 @@ namespace Patroni.Raft.StateMachine.Codecs;
 [JsonSerializable(typeof(EventRecord))]
 [JsonSerializable(typeof(ClusterEvent))]
 [JsonSerializable(typeof(Outcome))]
+[JsonSerializable(typeof(ImmutableArray<MemberProblem>))]
 public sealed partial class StateJson : JsonSerializerContext
 {
     /// <summary>The same for people and their programs: reasons are sentences, as this version says them.</summary>

@@ -62,6 +62,9 @@ public static class RoutineProposals
     public static TouchMember? Touch(NodeView view, RoutineMemory memory)
     {
         if (!view.State.Peers.TryGetValue(view.Self, out Peer? peer) || peer.Kind != PeerKind.Data) return null;
+        // Earlier versions cannot read a report with problem codes.
+        if (view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel && !view.Report.Problems.IsEmpty)
+            view = view with { Report = view.Report with { Problems = default } };
         DynamicConfiguration settings = view.State.Settings;
         view.State.Members.TryGetValue(view.Self, out Member? known);
         if (known is null || known.Presence != MemberPresence.Alive) return new(view.Self, view.Report);

@@ -13,7 +13,12 @@ public sealed record VoterHealth(string Name, bool Answers, bool SeesLeader);
 /// <param name="Kind">Which of the cases.</param>
 /// <param name="Headline">One sentence.</param>
 /// <param name="Reasons">Further sentences, most important first.</param>
-public sealed record Situation(SituationKind Kind, string Headline, ImmutableArray<string> Reasons);
+public sealed record Situation(SituationKind Kind, string Headline, ImmutableArray<string> Reasons)
+{
+    /// <summary>The failover that follows because the leader has stopped renewing its lease; null otherwise.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ExpectedFailover? Failover { get; init; }
+}
 
 /// <summary>Cases of <see cref="Situation"/>.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<SituationKind>))]

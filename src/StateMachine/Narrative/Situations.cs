@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -15,20 +14,26 @@ public static class Situations
     /// <param name="events">The event log, oldest first.</param>
     /// <param name="voters">The Raft group; empty when nobody could tell.</param>
     /// <param name="unixNowMs">Wall clock of whoever asks, Unix milliseconds.</param>
-    public static Situation Of(ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<VoterHealth> voters, long unixNowMs)
+    /// <param name="leaseAgeMs">Milliseconds since a node applied the last renewal; null when no node told it.</param>
+    public static Situation Of(
+        ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<VoterHealth> voters, long unixNowMs, long? leaseAgeMs = null)
     {
         var reasons = ImmutableArray.CreateBuilder<string>();
         if (NoQuorum(state, voters, reasons) is { } headline) return new(SituationKind.NoQuorum, headline, reasons.ToImmutable());
+        ExpectedFailover? failover = Succession.Of(state, leaseAgeMs);
         (SituationKind kind, string text) = state.Leadership switch
         {
-            Led led => WhenLed(state, led, events, unixNowMs, reasons),
+            Led led when failover is not null => WhenOverdue(state, led, events, failover, leaseAgeMs!.Value, reasons),
+            Led led => WhenLed(state, led, events, leaseAgeMs ?? Math.Max(0, unixNowMs - led.Lease.RenewedUnixMs), reasons),
             Elected elected => WhenElected(state, elected, events, unixNowMs, reasons),
             Vacant { Vacancy: var vacancy } => WhenVacant(state, vacancy, events, unixNowMs, reasons),
             Initializing { Claim: var claim } =>
                 (SituationKind.Initializing, $"{claim.Node} initializes the cluster; the others wait and clone from it afterwards"),
             _ => WhenUninitialized(state, events, reasons),
         };
-        return new(kind, text, reasons.ToImmutable());
+        if (state.Leadership is not Led)
+            foreach (Member member in state.Members.Values) AddProblems(member, reasons);
+        return new(kind, text, reasons.ToImmutable()) { Failover = failover };
     }
 
     private static string? NoQuorum(ClusterState state, ImmutableArray<VoterHealth> voters, ImmutableArray<string>.Builder reasons)
@@ -48,11 +53,19 @@ public static class Situations
                 + $"ports cannot reach each other{last}";
     }
 
+    private static (SituationKind, string) WhenOverdue(
+        ClusterState state, Led led, ImmutableArray<EventRecord> events, ExpectedFailover failover, long ageMs, ImmutableArray<string>.Builder reasons)
+    {
+        AddProblems(state.Members.GetValueOrDefault(led.Lease.Holder), reasons);
+        AddRequest(state, events, led, reasons);
+        AddReplicas(state, led, isLeaderLost: true, reasons);
+        return (SituationKind.Led, $"{led.Lease.Holder} has not renewed its lease for {ageMs / 1000} s; {Succession.Describe(state, failover)}");
+    }
+
     private static (SituationKind, string) WhenLed(
-        ClusterState state, Led led, ImmutableArray<EventRecord> events, long unixNowMs, ImmutableArray<string>.Builder reasons)
+        ClusterState state, Led led, ImmutableArray<EventRecord> events, long age, ImmutableArray<string>.Builder reasons)
     {
         LeaderLease lease = led.Lease;
-        long age = Math.Max(0, unixNowMs - lease.RenewedUnixMs);
         // A leader in trouble may give up a lease that it still renews.
         bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 };
         if (lease.Unbounded)
@@ -70,18 +83,28 @@ public static class Situations
                     + (isTroubled ? "" : "; as long as it is renewed nothing fails over"));
         AddHolder(state, led, reasons);
         AddRequest(state, events, led, reasons);
+        AddReplicas(state, led, isLeaderLost: false, reasons);
+        return (SituationKind.Led, $"{lease.Holder} leads under epoch {lease.Epoch}, primary on timeline {led.Promotion.Timeline}");
+    }
+
+    private static void AddReplicas(ClusterState state, Led led, bool isLeaderLost, ImmutableArray<string>.Builder reasons)
+    {
         foreach (Member member in state.Members.Values)
         {
-            if (member.Name == lease.Holder) continue;
+            if (member.Name == led.Lease.Holder) continue;
+            if (member.Report.CannotReachLeader) reasons.Add($"{member.Name} cannot connect to PostgreSQL on {led.Lease.Holder}");
             // A standby cannot stream from a primary that is down or out of reach, and a failover does not ask that of it.
-            bool primaryRuns = !member.Report.CannotReachLeader
-                && state.Members.GetValueOrDefault(lease.Holder) is null or { Report.State: PostgresState.Running };
-            if (member.Report.CannotReachLeader) reasons.Add($"{member.Name} cannot connect to PostgreSQL on {lease.Holder}");
-            reasons.Add(SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline, primaryRuns) is { } unfit
-                ? $"{member.Name} could not take over: {unfit}{(member.Report.Note.Length > 0 ? $" ({member.Report.Note})" : "")}"
+            reasons.Add(Succession.WhyUnfit(state, member, isLeaderLost || member.Report.CannotReachLeader) is { } unfit
+                ? $"{member.Name} could not take over: {unfit}"
                 : $"{member.Name} could take over");
+            AddProblems(member, reasons);
         }
-        return (SituationKind.Led, $"{lease.Holder} leads under epoch {lease.Epoch}, primary on timeline {led.Promotion.Timeline}");
+    }
+
+    private static void AddProblems(Member? member, ImmutableArray<string>.Builder reasons)
+    {
+        if (member is not { Presence: MemberPresence.Alive }) return;
+        foreach (MemberProblem problem in ProblemList.In(member.Report).Items) reasons.Add($"{member.Name} says: {problem.Describe()}");
     }
 
     private static void AddHolder(ClusterState state, Led led, ImmutableArray<string>.Builder reasons)
@@ -95,7 +118,7 @@ public static class Situations
                 $"its PostgreSQL is {EventSentences.Words(holder.Report.State.ToString())}; its agent keeps the lease and starts it again in place, and "
                     + $"gives leadership away when that fails or takes more than primary_start_timeout ({limit})");
         }
-        if (holder.Report.Note.Length > 0) reasons.Add($"{holder.Name} says: {holder.Report.Note}");
+        AddProblems(holder, reasons);
     }
 
     private static void AddRequest(ClusterState state, ImmutableArray<EventRecord> events, Led led, ImmutableArray<string>.Builder reasons)
@@ -119,7 +142,7 @@ public static class Situations
         else if (state.Members.TryGetValue(lease.Holder, out Member? holder))
             reasons.Add(
                 $"its PostgreSQL is {EventSentences.Words(holder.Report.Role.ToString())}, "
-                    + $"{EventSentences.Words(holder.Report.State.ToString())}{(holder.Report.Note.Length > 0 ? $": {holder.Report.Note}" : "")}");
+                    + $"{EventSentences.Words(holder.Report.State.ToString())}");
         reasons.Add($"if it does not renew for {EventSentences.Seconds(lease.TtlMs)} the lease expires and another is elected");
         return (SituationKind.BeingPromoted, $"{lease.Holder} was elected under epoch {lease.Epoch} and is being promoted{For(since, unixNowMs)}");
     }
@@ -200,8 +223,7 @@ public static class Situations
     {
         if (!state.Members.TryGetValue(node, out Member? member)) return "it has never reported";
         if (member.Presence == MemberPresence.Silent) return "it stopped reporting";
-        string note = member.Report.Note.Length > 0 ? $" ({member.Report.Note})" : "";
-        return $"it last reported its PostgreSQL as {EventSentences.Words(member.Report.State.ToString())}{note}";
+        return $"it last reported its PostgreSQL as {EventSentences.Words(member.Report.State.ToString())}";
     }
 
     private static (SituationKind, string) WhenUninitialized(ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<string>.Builder reasons)

@@ -46,8 +46,8 @@ public sealed partial class NodeCore
         }
         NodeName? reaches = Watch(outbox, seen, view);
         AddressOrder addresses = AddressRules.Decide(view, decision);
-        string note = NodeNotes.Of(decision, view, outbox.State.Note);
-        if (note != outbox.State.Note) outbox.State = outbox.State with { Note = note };
+        ProblemList problems = NodeNotes.Of(decision, view, outbox.State.Problems);
+        if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
         NodeState next = outbox.State;
         long wakeAtMs = Math.Min(WakeAtMs(next, seen, view, renews), addresses.FreeAtMs > 0 ? addresses.FreeAtMs : long.MaxValue);
         return new()

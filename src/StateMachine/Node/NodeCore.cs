@@ -72,6 +72,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             UnrenewedSinceMs = NodeDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
             Source = known.Source.Observe(world, server),
+            Stream = StreamTracker.Observe(known.Stream, world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, seen.LookedMs, seen.Contacts),
             // A primary reaches its standbys, which says nothing of a primary.
             Contact = world.State.Leader == self ? known.Contact : known.Contact.Observe(seen.Contacts),

@@ -28,6 +28,9 @@ internal static class NodeReport
         MemberReport place = world.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
             ? told
             : world.Report;
+        ProblemList urgent = Urgent(world, server, known);
+        MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
+        ProblemList lasting = ProblemList.Of([.. world.Report.Problems.Items, known.Stream?.Problem(world), Watchdog(world)]);
         return world.Report with
         {
             Host = place.Host,
@@ -38,11 +41,8 @@ internal static class NodeReport
             Role = RoleIn(world.State, world.Self, RoleOf(server, world.Data)),
             // What never gets over a bad record receives, too, and declines elections.
             ReplicationState = known.Replay.Reason is null ? ReplicationOf(world, server) : "",
-            Note = known.Note.Length > 0
-                ? known.Note
-                : known.Disks.IsTroubled ? known.Disks.Reason
-                : SyncKeeper.WhyBlocked(known.Sync.Progress, server, world.NowMs) ?? NodeDecisions.WhyUnguarded(world)
-                    ?? Both(world.Report.Note, SlotRules.Trouble(world, known.Disks.Data)),
+            Note = urgent.IsEmpty ? Both(lasting.FirstMessage, slots.Message) : urgent.FirstMessage,
+            Problems = ProblemList.Of([.. urgent.Items, .. lasting.Items, slots]),
             DiskTrouble = known.Disks.Reason,
             // A node without either declines elections: whoever hands leadership over must know that before the primary stops.
             WatchdogFailed = world.Report.WatchdogFailed || NodeDecisions.WhyUnguarded(world) is not null,
@@ -55,6 +55,17 @@ internal static class NodeReport
             FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
         };
     }
+
+    private static ProblemList Urgent(NodeView world, ServerView server, NodeState known) => ProblemList.Of(
+    [
+        .. known.Problems.Items,
+        known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,
+        SyncKeeper.WhyBlocked(known.Sync.Progress, server, world.NowMs) is { } blocked ? new(ProblemCodes.CommitsBlocked, blocked) : null,
+        NodeDecisions.WhyUnguarded(world) is { } unguarded ? new(ProblemCodes.NoGuard, unguarded) : null,
+    ]);
+
+    private static MemberProblem? Watchdog(NodeView world) =>
+        world.WatchdogProblem is { } problem ? new(ProblemCodes.Watchdog, $"it cannot be promoted until its watchdog works: {problem}") : null;
 
     /// <summary>What the driver tells may last for days, and must not hide a disk that runs full.</summary>
     private static string Both(string told, string slots) => told.Length == 0 ? slots : slots.Length == 0 ? told : $"{told}; {slots}";

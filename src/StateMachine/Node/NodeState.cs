@@ -81,8 +81,10 @@ public sealed record NodeState
     public ImmutableArray<SlotPosition> Consumed { get; init; } = [];
     /// <summary>Since when clients wait in poolers.</summary>
     public ClientWatch Clients { get; init; } = ClientWatch.None;
-    /// <summary>What operators read of this node while something is wrong with it; empty else.</summary>
-    public string Note { get; init; } = "";
+    /// <summary>The problems that followed from the last decision.</summary>
+    public ProblemList Problems { get; init; }
+    /// <summary>Since when this replica gets no WAL from a running upstream; null while it does.</summary>
+    public StreamTracker? Stream { get; init; }
     /// <summary>What became of arming and mark at the last look.</summary>
     internal (ArmingChange Arming, ManagedMark Mark) Found { get; init; }
     /// <summary>The lease that all who fence were told last.</summary>

@@ -125,6 +125,9 @@ public sealed record MemberReport
     [JsonPropertyName("progress")] public string ActionProgress { get; init; } = "";
     /// <summary>What the node waits for or complains about, for operators; empty when all is well.</summary>
     public string Note { get; init; } = "";
+    /// <summary>Everything that is wrong with the node, of which the note tells the most important. Never recorded below feature level 7.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ProblemList Problems { get; init; }
     /// <summary>What is wrong with a disk of the node; empty when all is well. It takes no leadership meanwhile.</summary>
     public string DiskTrouble { get; init; } = "";
     /// <summary>Whether a watchdog is required and cannot be used, or PostgreSQL has had no guard for half a ttl: it will not be promoted.</summary>

@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Reflection;
 using System.Text;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;
@@ -82,6 +83,7 @@ internal sealed class AnyValue(Random random)
             case null: text.Append("null"); break;
             case string s: text.Append('"').Append(s).Append('"'); break;
             case IFormattable or bool: text.Append(CultureInfo.InvariantCulture, $"{value}"); break;
+            case ProblemList problems: Describe(text, problems.Items); break;
             case IEnumerable items:
                 text.Append('[');
                 foreach (object? item in items) { Describe(text, item); text.Append(','); }

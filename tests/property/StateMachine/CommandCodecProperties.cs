@@ -114,7 +114,14 @@ public sealed class CommandCodecProperties
                 {
                     Command = touch with
                     {
-                        Report = touch.Report with { Flushed = null, IsReverted = false, CannotReachLeader = false, CannotReachRemote = false },
+                        Report = touch.Report with
+                        {
+                            Flushed = null,
+                            IsReverted = false,
+                            CannotReachLeader = false,
+                            CannotReachRemote = false,
+                            Problems = default,
+                        },
                     },
                 };
             Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);

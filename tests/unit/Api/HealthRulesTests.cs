@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.HealthChecks;
@@ -239,7 +240,7 @@ public sealed class HealthRulesTests
         Assert.True(Passes("/primary", leader));
         Assert.True(Passes("/read-write", leader));
         Assert.False(Passes("/standby-leader", leader));
-        Assert.Equal("leader", ClusterDocument.RoleOf(cluster.State, cluster.State.Members[new("node0")]));
+        Assert.Equal("leader", (string?)JsonNode.Parse(new StatusView(leader).Cluster)!["members"]![0]!["role"]);
     }
 
     [Theory]

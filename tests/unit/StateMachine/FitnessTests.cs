@@ -84,7 +84,8 @@ public sealed class FitnessTests
     public void What_is_told_for_long_does_not_hide_a_slot_that_fills_the_disk()
     {
         ReplicationSlot slot = new("barman", true, null, null, false, new(1), null, "reserved");
-        MemberReport report = Report(Streaming(), world => world with { Slots = [slot], Report = world.Report with { Note = "a certificate ends" } },
+        ProblemList told = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, "a certificate ends"));
+        MemberReport report = Report(Streaming(), world => world with { Slots = [slot], Report = world.Report with { Problems = told } },
             probe: new(1, 2, 100, ""));
         Assert.StartsWith("a certificate ends; replication slot barman", report.Note);
     }

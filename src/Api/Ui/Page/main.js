@@ -1,6 +1,6 @@
 // One look at the cluster a second. Nothing is shown that the last answers did not say.
 
-let lease = null, turns = 0, reached = {};
+let lease = null, turns = 0, reached = {}, reports = {};
 
 async function look() {
   const [cluster, state] = await Promise.all([read('cluster'), read('state')]);
@@ -18,12 +18,15 @@ async function look() {
     explain = explain && explain.last_id === now.last_id ? { ...now, changes: explain.changes } : await read('explain?limit=20');
   }
   rememberOthers(state);
+  // When this page last saw a new report of each member.
+  reports = Object.fromEntries(Object.entries(state.members).map(([name, { raft }]) =>
+    [name, reports[name]?.index === raft.last_touch_index ? reports[name] : { index: raft.last_touch_index, seen: performance.now() }]));
   if (turns % 5 === 0) {
     // Neither holds up the picture.
     readTrend().catch(() => {});
     askEverybody(state.peers).then(found => { reached = found; });
   }
-  seen = { cluster, state, explain, lease, reached, self: seen.from === at ? seen.self : (await read('patroni')).patroni.name, from: at };
+  seen = { cluster, state, explain, lease, reached, reports, self: seen.from === at ? seen.self : (await read('patroni')).patroni.name, from: at };
 }
 
 /** Whatever happens is told at once; what is missed the next look finds. */
@@ -57,20 +60,28 @@ function draw() {
 }
 
 /** The one sentence for whoever has just been woken: who takes writes, and what would happen if that one died now. */
-function showHeadline({ cluster, state, explain, lease, reached }) {
-  const fit = explain.takeover.filter(one => one.fit).map(one => one.name), isLed = explain.now.kind === 'Led', role = cluster.members.find(isLeader)?.role;
-  const isWhole = fit.length > 0 && !cluster.pause && cluster.members.every(one => ['running', 'streaming'].includes(one.state)) && quorumOf({ cluster, state, explain, reached }).spare > 0;
-  const isLate = isLed && lease && !lease.unbounded && performance.now() - lease.seen > Math.max(lease.ttl / 2, lease.every * 1.5);
-  byId('headline').className = !isLed || isLate ? 'bad' : isWhole ? 'good' : 'warn';
-  show(byId('headline'), !isLed ? explain.now.headline
-    : isLate ? `${state.leader} does not renew its lease. When it is over, another takes over.`
-    : `${state.leader} is ${role === 'standby_leader' ? 'standby leader' : 'primary'}. ${cluster.pause ? 'Nobody takes over while the cluster is paused.' : fit.length ? `${listed(fit)} could take over.` : 'Nobody could take over.'}`);
+function showHeadline(seen) {
+  const { cluster, state, explain } = seen, leader = cluster.members.find(isLeader);
+  const silent = cluster.members.filter(one => isSilent(one, seen)).map(one => one.name), troubled = cluster.members.filter(one => problemsOf(one).length).map(one => one.name);
+  const fit = explain.takeover.filter(one => one.fit && !silent.includes(one.name)).map(one => one.name);
+  const failure = explain.now.kind !== 'Led' || explain.now.failover ? explain.now.headline
+    : isLate(seen) ? `${state.leader} does not renew its lease. When it is over, another takes over.`
+    : leader && !['running', 'streaming', 'in archive recovery'].includes(leader.state) ? `${leader.name} holds the lease, but its state is "${leader.state}".`
+    : leader && problemsOf(leader).find(problem => ['primary.stalled', 'sync.blocked'].includes(problem.code))?.message;
+  const isWhole = fit.length > 0 && !cluster.pause && !silent.length && !troubled.length && cluster.members.every(one => ['running', 'streaming'].includes(one.state)) && quorumOf(seen).spare > 0;
+  byId('headline').className = failure ? 'bad' : isWhole ? 'good' : 'warn';
+  show(byId('headline'), failure || [
+    `${state.leader} is ${leader?.role === 'standby_leader' ? 'standby leader' : 'primary'}.`,
+    silent.length > 0 && `${listed(silent)} ${silent.length > 1 ? 'do' : 'does'} not report.`,
+    troubled.length > 0 && `${listed(troubled)} ${troubled.length > 1 ? 'have problems' : 'has a problem'}.`,
+    cluster.pause ? 'Nobody takes over while the cluster is paused.' : fit.length ? `${listed(fit)} could take over.` : 'Nobody could take over.',
+  ].filter(Boolean).join(' '));
 }
 
 function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
   show(byId('notices'),
-    explain.now.kind !== 'Led' && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
+    (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: a primary that is lost is not replaced.'),
     planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${planned.at}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),
     waiting.length > 0 && el('p.notice', { 'data-key': 'restart' }, `${waiting.join(', ')} ${waiting.length > 1 ? 'need' : 'needs'} a restart for the configuration to take effect.`));

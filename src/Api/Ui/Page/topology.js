@@ -24,12 +24,25 @@ const silence = {
   undefined: 'It does not report: its host or its agent is down, or cut off.',
 };
 
-function showTopology({ cluster, state, lease, explain, reached }) {
+/** An agent of an earlier version tells only its note. */
+const problemsOf = member => member.raft?.problems ?? (member.raft?.note ? [{ code: 'unclassified', message: member.raft.note }] : []);
+const problemText = ({ code, message }) => code === 'unclassified' ? message : `${message} [${code}]`;
+
+/** Whether the leader has missed its renewals, by the clock of the node that is asked or by that of this page. */
+const isLate = ({ explain, lease }) => !!explain.now.failover
+  || (explain.now.kind === 'Led' && !!lease && !lease.unbounded && performance.now() - lease.seen > Math.max(lease.ttl / 2, lease.every * 1.5));
+
+/** The cluster records a member as absent only after a ttl. A late lease shows it sooner, and so does a late report of a member that this browser cannot reach. */
+const isSilent = (member, seen) => ['absent', 'unknown'].includes(member.state) || (isLeader(member) && isLate(seen))
+  || (seen.reached[member.name] === false && performance.now() - seen.reports[member.name]?.seen > seen.lease?.ttl / 2);
+
+function showTopology(seen) {
+  const { cluster, state, lease, explain, reached } = seen;
   const members = [...cluster.members].sort((a, b) => a.name.localeCompare(b.name));
   const depthOf = (member, guard = 9) => isLeader(member) || !guard ? 0 : 1 + (upstreamOf(member, members) ? depthOf(upstreamOf(member, members), guard - 1) : 0);
   const columns = [[], []];
-  for (const member of members) (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, members), { lease, phase: state.lifecycle.phase, takeover: explain.takeover.find(one => one.name === member.name), reached: reached[member.name] }));
-  if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
+  for (const member of members) (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, members), { lease, phase: state.lifecycle.phase, takeover: explain.takeover.find(one => one.name === member.name), reached: reached[member.name], silent: isSilent(member, seen) }));
+  if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, explain.now.kind === 'NoQuorum' ? 'The Raft group has no quorum.' : nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
   for (const [name, peer] of Object.entries(state.peers))
     if (peer.kind === 'witness') columns[0].push(el('div.node.witness', { 'data-key': name }, el('strong', null, name), el('p', null, 'witness: votes, has no data')));
   show(byId('columns'), columns.filter(column => column.length).map((column, i) => el('div.column', { 'data-depth': i }, column)));
@@ -42,21 +55,21 @@ const ordersOf = member => [['maintenance', 'in maintenance'], ['fence', 'fenced
   return `${words}${by ? ` by ${by}` : ''}${until ? ` until ${new Date(until).toLocaleString()}` : ''}${reason ? `: ${reason}` : ''}`;
 });
 
-function card(member, upstream, { lease, phase, takeover, reached }) {
-  const absent = member.state === 'absent', job = member.raft?.job, note = member.raft?.note;
-  const trouble = !absent && !['running', 'streaming'].includes(member.state);
+function card(member, upstream, { lease, phase, takeover, reached, silent }) {
+  const absent = member.state === 'absent', job = member.raft?.job;
+  const trouble = silent || problemsOf(member).length > 0 || !['running', 'streaming'].includes(member.state);
   return el(`article.node${isLeader(member) ? '.leader' : ''}${absent ? '.absent' : trouble ? '.trouble' : ''}`, {
     'data-key': member.name, 'data-from': !isLeader(member) && upstream?.name, 'data-state': member.state,
     'data-lag': typeof member.replay_lag === 'number' && !absent ? member.replay_lag : null, 'data-sync': /sync|quorum/.test(member.role),
   },
   el('h3', null, el('button', { 'data-do': 'node', 'data-name': member.name }, member.name), el('span.role', null, isLeader(member) && phase !== 'led' ? 'being promoted' : roles[member.role] ?? member.role)),
-  el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
+  el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `does not report; was ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
   el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`),
   isLeader(member) && lease && leaseBar(lease),
   absent && el('p.note', null, silence[reached]),
   member.state === 'streaming' && takeover && !takeover.fit && el('p.note', null, `cannot take over: ${takeover.reason}`),
   ordersOf(member).map(text => el('p.note', null, text)),
-  job && el('p.note', null, job), note && el('p.note', null, note),
+  job && el('p.note', null, job), problemsOf(member).map(problem => el('p.note', null, problemText(problem))),
   member.pending_restart && el('p.note', null, 'restart pending'));
 }
 
@@ -92,10 +105,11 @@ function drawEdges() {
 }
 
 /** How many voters may still fail. Of members the cluster itself knows who is silent; a witness is asked. */
-function quorumOf({ cluster, state, explain, reached }) {
+function quorumOf(seen) {
+  const { cluster, state, explain, reached } = seen;
   const voters = Object.entries(state.peers).map(([name, peer]) => {
     const member = cluster.members.find(other => other.name === name);
-    return { name, up: peer.kind === 'witness' ? reached[name] !== false : !!member && member.state !== 'absent' };
+    return { name, up: peer.kind === 'witness' ? reached[name] !== false : !!member && !isSilent(member, seen) };
   }).sort((a, b) => b.up - a.up || a.name.localeCompare(b.name));
   const needed = Math.floor(voters.length / 2) + 1, up = voters.filter(voter => voter.up).length, spare = up - needed;
   return { voters, needed, up, spare, lost: explain.now.kind === 'NoQuorum' || spare < 0 };
@@ -104,7 +118,7 @@ function quorumOf({ cluster, state, explain, reached }) {
 function showQuorum(seen) {
   const { voters, needed, up, spare, lost } = quorumOf(seen);
   show(byId('quorum'),
-    el(`div.votes${lost ? '.bad' : spare === 0 ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
+    el(`div.votes${lost ? '.bad' : spare === 0 || up < voters.length ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
       voters.map((voter, i) => [el(`span${voter.up && !lost ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
     el('p', null, el('strong', null, lost ? 'No quorum: nothing can be decided.' : spare > 0 ? `${spare} more may fail.` : 'No further failure is survived.'),
       el('span.dim', null, ` ${up} of ${voters.length} report, ${needed} are needed`)));

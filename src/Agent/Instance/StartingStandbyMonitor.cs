@@ -1,0 +1,50 @@
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Agent.Instance;
+
+/// <summary>
+/// Finds out why a standby does not become consistent. A restored backup accepts no connections until it has its WAL, so only its log can tell.
+/// </summary>
+/// <param name="readLog">Reads the end of PostgreSQL's log. It is called outside of the HA loop, because the disk may hang.</param>
+internal sealed class StartingStandbyMonitor(Func<string> readLog)
+{
+    private const long PatienceMs = 5_000, IntervalMs = 1_000;
+    private Task<string>? reading;
+    private long readAtMs;
+    private MemberProblem? found;
+
+    /// <summary>The problem, or null. Called by the HA loop alone.</summary>
+    /// <param name="seen">The latest observation.</param>
+    /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
+    public MemberProblem? Look(Observation seen, long nowMs)
+    {
+        if (seen.Server is not ServerStarting { IsStopping: false } starting || nowMs - starting.SinceMs < PatienceMs)
+        {
+            reading = null;
+            return found = null;
+        }
+        if (reading is { IsCompleted: true } done)
+        {
+            // Refused connections can push the last attempt to stream out of the part that is read.
+            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = ProblemIn(done.Result);
+            reading = null;
+        }
+        if (reading is null && nowMs - readAtMs >= IntervalMs) (reading, readAtMs) = (Task.Run(readLog), nowMs);
+        return found;
+    }
+
+    /// <summary>The problem of a standby whose upstream refuses the connection.</summary>
+    public static MemberProblem? Refused(string reason) =>
+        reason.Length == 0 ? null : new(ProblemCodes.ReplicationRefused, $"it gets no WAL, because whom it follows turns it away: {reason}");
+
+    private static MemberProblem? ProblemIn(string log) => ReplicationLog.Read(log) switch
+    {
+        ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because its upstream has removed WAL segment "
+            + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit --force'"),
+        (_, { Length: > 0 } slot) => StreamTracker.OfSlot("its upstream", slot),
+        _ => Refused(ReplicationLog.Refusal(log)),
+    };
+}

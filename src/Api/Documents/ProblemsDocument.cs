@@ -1,0 +1,29 @@
+using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Json;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Api.Documents;
+
+/// <summary><c>raft.problems</c> of a node or a member.</summary>
+internal static class ProblemsDocument
+{
+    /// <summary>An election of the Raft leader takes much less.</summary>
+    private const long NoQuorumAfterMs = 5_000;
+
+    private static readonly MemberProblem NoQuorum = new(ProblemCodes.NoQuorum, "it cannot reach a majority of the Raft group, so its view of the other members "
+        + "is out of date and no failover can be decided here; run 'patroni-raft raft status', and start or reconnect the missing voters");
+
+    /// <summary>The problems of the node that is asked, including the one that it cannot report through the log.</summary>
+    public static ProblemList Of(NodeSnapshot snapshot) =>
+        ProblemList.Of([.. ProblemList.In(snapshot.Report).Items, snapshot.GroupSilentMs >= NoQuorumAfterMs && !snapshot.IsRemoved ? NoQuorum : null]);
+
+    /// <summary>Writes the key, unless there is no problem.</summary>
+    public static void Write(PythonJsonWriter writer, ProblemList problems)
+    {
+        if (problems.IsEmpty) return;
+        writer.Key("problems").BeginArray();
+        foreach (MemberProblem problem in problems.Items)
+            writer.BeginObject().Key("code").Text(problem.Code).Key("message").Text(problem.Message).EndObject();
+        writer.EndArray();
+    }
+}

@@ -1,0 +1,17 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Codecs;
+
+/// <summary>A <see cref="ProblemList"/> is a plain array in JSON.</summary>
+public sealed class ProblemListConverter : JsonConverter<ProblemList>
+{
+    /// <inheritdoc/>
+    public override ProblemList Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+        new(JsonSerializer.Deserialize(ref reader, StateJson.Default.ImmutableArrayMemberProblem));
+
+    /// <inheritdoc/>
+    public override void Write(Utf8JsonWriter writer, ProblemList value, JsonSerializerOptions options) =>
+        JsonSerializer.Serialize(writer, value.Items, StateJson.Default.ImmutableArrayMemberProblem);
+}

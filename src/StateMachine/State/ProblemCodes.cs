@@ -1,0 +1,57 @@
+using Patroni.Raft.StateMachine.Decisions;
+
+namespace Patroni.Raft.StateMachine.State;
+
+/// <summary>
+/// The codes of problems that are found outside of a node's decisions. Alerts select by code, so a code is never renamed. See docs/problems.md.
+/// </summary>
+public static class ProblemCodes
+{
+    /// <summary>The addresses of the <c>vip</c> section cannot be set or removed.</summary>
+    public const string Address = "vip.failed";
+    /// <summary><c>archive_command</c> fails or hangs.</summary>
+    public const string Archiving = "archive.failing";
+    /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
+    public const string Certificate = "certificate.trouble";
+    /// <summary>Commits wait for a synchronous standby in strict mode.</summary>
+    public const string CommitsBlocked = "sync.blocked";
+    /// <summary>Parts of the configuration are not in force.</summary>
+    public const string Configuration = "config.not-applied";
+    /// <summary>A disk is full, fails or hangs.</summary>
+    public const string Disk = "disk.trouble";
+    /// <summary>The lease file cannot be written.</summary>
+    public const string LeaseFile = "lease.unwritable";
+    /// <summary>The agent's marker files in the data directory cannot be read.</summary>
+    public const string Marks = "data.marks-unreadable";
+    /// <summary>PostgreSQL has no guard process.</summary>
+    public const string NoGuard = "guard.missing";
+    /// <summary>The node knows no leader of the Raft group.</summary>
+    public const string NoQuorum = "quorum.lost";
+    /// <summary>A replica does not stream from a running upstream, for an unknown reason.</summary>
+    public const string NotStreaming = "replication.not-streaming";
+    /// <summary>PostgreSQL refuses the agent's connection.</summary>
+    public const string RefusesAgent = "postgres.refuses-agent";
+    /// <summary>A standby leader receives nothing from the remote primary.</summary>
+    public const string RemoteSilent = "standby.remote-silent";
+    /// <summary>The <c>replicatefrom</c> tags form a cycle.</summary>
+    public const string ReplicationCycle = "replication.cycle";
+    /// <summary>The upstream refuses the replication connection.</summary>
+    public const string ReplicationRefused = "replication.refused";
+    /// <summary>The replica cannot use its slot on the upstream.</summary>
+    public const string ReplicationSlot = "replication.slot";
+    /// <summary>The data has less WAL than it had before.</summary>
+    public const string Reverted = "data.reverted";
+    /// <summary>A slot fills the disk, or a logical slot cannot be kept.</summary>
+    public const string Slot = "slot.trouble";
+    /// <summary>Slots cannot be created, advanced or dropped on this node.</summary>
+    public const string SlotMaintenance = "slot.maintenance-failed";
+    /// <summary>The primary runs but does not serve clients.</summary>
+    public const string Stalled = "primary.stalled";
+    /// <summary>A note that was recorded below feature level 7.</summary>
+    public const string Unclassified = "unclassified";
+    /// <summary>A required watchdog cannot be used.</summary>
+    public const string Watchdog = "watchdog.unusable";
+
+    /// <summary>The upstream has removed WAL that the replica needs, whether or not the replica accepts connections yet.</summary>
+    public static string WalRemoved => NodeRule.FollowWalRemoved.Id;
+}
