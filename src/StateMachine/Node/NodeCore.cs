@@ -48,6 +48,8 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
     {
         NodeView world = seen.World;
         NodeState known = state;
+        KnownUpstream? confirmed = UpstreamCheck.Confirm(known.Upstream, seen);
+        if (confirmed != known.Upstream) state = known = known with { Upstream = confirmed };
         ServerView server = world.Server is StandbyServer standby && (known.Upstream is not null || seen.Sender is not null)
             ? standby with { Upstream = UpstreamOf(world.State, seen.Sender) }
             : world.Server;

@@ -13,7 +13,7 @@ namespace Patroni.Raft.UnitTests.StateMachine;
 /// <summary>What a member reports while something is wrong with it, and what is predicted when the leader falls silent.</summary>
 public sealed class MemberProblemTests
 {
-    private static readonly NodeName B = new("b"), C = new("c");
+    private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
     private static readonly StandbyServer Waiting = new(new(1), new(1000), new(1000), null, false, []);
     private readonly TestCluster cluster = TestCluster.Led("a", "b", "c");
     private readonly NodeCore core = new(C, 77, NodeState.Empty);
@@ -50,6 +50,18 @@ public sealed class MemberProblemTests
         StandbyServer server = Waiting with { SlotProblem = slot };
         Assert.True(Look(100_000, server, "a").Report.Problems.IsEmpty);
         Assert.Equal(code, Look(110_000, server with { ReplayLsn = new(replayedLater) }, "a").Report.Problems.ToString());
+    }
+
+    [Theory]
+    [InlineData("a", "a")]
+    [InlineData("b", "b")]
+    [InlineData(null, null)]
+    public void The_upstream_is_the_one_that_PostgreSQL_uses(string? sender, string? reported)
+    {
+        core.Step(new Begins(new FollowAction(A)));
+        core.Step(new Ended(new(ActionKind.Follow, true, "", 1, "")));
+        Assert.Equal(A, ((StandbyServer)Look(100_000, Waiting, sender).Server).Upstream);
+        Assert.Equal(reported, ((StandbyServer)Look(103_000, Waiting, sender).Server).Upstream?.Value);
     }
 
     [Fact]
