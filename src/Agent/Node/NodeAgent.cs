@@ -24,6 +24,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <summary>Within which a node that has just started hears from its group, also while that elects a leader.</summary>
     private static readonly TimeSpan CatchUpLimit = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long the answer to a request for a clone waits for a refusal. Stopping PostgreSQL and removing its data can take much longer.</summary>
+    private static readonly TimeSpan CloneAnswerLimit = TimeSpan.FromSeconds(4);
+
     private readonly NodeParts parts;
     private readonly NodeDriver driver;
 
@@ -136,9 +139,16 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             if (!force && action.Kind != ActionKind.Follow) return InProgress(action.Kind);
             if (force) action.Cancel();
         }
-        parts.Requests.AskClone(fromLeader);
+        long askedMs = BootClock.NowMs;
+        Task<OperationResult> answer = parts.Requests.AskClone(fromLeader);
         Voter.Mailbox.Wake();
-        return new(true, "reinitialize started");
+        if (await Task.WhenAny(answer, Task.Delay(CloneAnswerLimit, CancellationToken.None)) == answer) return await answer;
+        // A request that waits behind another problem must not remove the data hours later.
+        if (parts.Requests.Current == NodeRequest.Reinitialize && parts.Actions.Running is null
+            && driver.Snapshot is { Rule.Kind: RuleKind.Trouble } blocked && blocked.LastTurnMs - askedMs > CloneAnswerLimit.TotalMilliseconds / 2)
+            parts.Requests.Refuse($"reinitialize was not begun: {blocked.Reason}");
+        else parts.Requests.AcceptClone();
+        return await answer;
     }
 
     /// <inheritdoc/>

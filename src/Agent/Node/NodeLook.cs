@@ -156,6 +156,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         starting.Look(seen, BootClock.NowMs),
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
+        new(ProblemCodes.ReinitFailed, parts.Requests.CloneProblem),
         new(ProblemCodes.Certificate, voter.Certificates.Trouble));
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres

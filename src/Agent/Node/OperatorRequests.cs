@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 
@@ -9,11 +10,19 @@ namespace Patroni.Raft.Agent.Node;
 /// </summary>
 internal sealed class OperatorRequests
 {
+    /// <summary>A member whose re-clone failed works as before, so the problem does not last until the next request.</summary>
+    private const long CloneProblemMs = 600_000;
     private PendingRestart? restart;
+    private volatile TaskCompletionSource<OperationResult>? cloneAnswer;
+    private volatile string cloneFailure = "";
+    private long cloneGivenUpMs;
     private volatile bool cloneWanted;
     private volatile bool cloning;
     private volatile bool cloneFromLeader;
     private long shutdownAtMs;
+
+    /// <summary>The answer to a request for a clone that was accepted.</summary>
+    public static OperationResult CloneStarted { get; } = new(true, "reinitialize started");
 
     /// <summary>When the agent was first told to end, CLOCK_BOOTTIME milliseconds; null when it was not.</summary>
     public long? ShutdownAtMs => Interlocked.Read(ref shutdownAtMs) is > 0 and var toldMs ? toldMs : null;
@@ -34,6 +43,11 @@ internal sealed class OperatorRequests
     /// <summary>Whether that clone takes the leader's data.</summary>
     public bool CloneFromLeader => cloneFromLeader;
 
+    /// <summary>Why the requested clone was given up; empty when none was given up recently.</summary>
+    public string CloneProblem => Interlocked.Read(ref cloneGivenUpMs) is > 0 and var atMs && BootClock.NowMs - atMs < CloneProblemMs
+        ? $"reinitialize failed, and the old data was kept: {cloneFailure}; run reinit again when that is fixed"
+        : "";
+
     /// <summary>Notes that the agent is to end.</summary>
     public void AskShutdown(long nowMs) => Interlocked.CompareExchange(ref shutdownAtMs, Math.Max(1, nowMs), 0);
 
@@ -47,12 +61,16 @@ internal sealed class OperatorRequests
     /// <summary>Nobody waits for it any more; not begun, it is not done either.</summary>
     public void Forget(PendingRestart pending) => Interlocked.CompareExchange(ref restart, null, pending);
 
-    /// <summary>Notes the request to clone anew.</summary>
-    public void AskClone(bool fromLeader)
+    /// <summary>Notes the request to clone anew. The task ends when the node refuses, or when the old data is gone or being overwritten.</summary>
+    public Task<OperationResult> AskClone(bool fromLeader)
     {
+        if (cloneAnswer is not { Task.IsCompleted: false } answer) cloneAnswer = answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Interlocked.Exchange(ref cloneGivenUpMs, 0);
+        cloneFailure = "";
         cloneFromLeader = fromLeader;
         cloning = true;
         cloneWanted = true;
+        return answer.Task;
     }
 
     /// <summary>An action begins: whatever asked for it is under way.</summary>
@@ -64,6 +82,7 @@ internal sealed class OperatorRequests
             pending.Begun = true;
         }
         if (action.Fulfils(NodeRequest.Reinitialize)) cloneWanted = false;
+        if (action is CloneAction) cloneAnswer?.TrySetResult(CloneStarted);
     }
 
     /// <summary>An action ended.</summary>
@@ -78,8 +97,25 @@ internal sealed class OperatorRequests
             pending.Former = former;
             pending.Ended = true;
         }
+        if (cloning && !cloneWanted) EndedForClone(kind, failure);
         // Data that run as a replica again were not replaced: their removal failed, because nobody answered from whom to copy.
         if (kind is ActionKind.Clone or ActionKind.StartStandby && failure is null && !cloneWanted) cloning = cloneFromLeader = false;
+    }
+
+    /// <summary>Answers the request for a clone with success, because the node is still working on it. A later refusal is reported as a problem.</summary>
+    public void AcceptClone() => cloneAnswer?.TrySetResult(CloneStarted);
+
+    private void GiveUpClone(string reason)
+    {
+        cloneFailure = reason;
+        Interlocked.Exchange(ref cloneGivenUpMs, BootClock.NowMs);
+    }
+
+    private void EndedForClone(ActionKind kind, string? failure)
+    {
+        if (kind is ActionKind.RemoveData or ActionKind.Clone) cloneFailure = failure ?? "";
+        if (kind == ActionKind.RemoveData) cloneAnswer?.TrySetResult(failure is null ? CloneStarted : new(false, $"reinitialize failed: {failure}"));
+        if (kind == ActionKind.StartStandby && failure is null && cloneFailure.Length > 0) GiveUpClone(cloneFailure);
     }
 
     /// <summary>The core refuses what waits.</summary>
@@ -88,6 +124,8 @@ internal sealed class OperatorRequests
         if (cloneWanted)
         {
             cloneWanted = cloning = cloneFromLeader = false;
+            // The answer may have been given before, while PostgreSQL was still stopping.
+            if (cloneAnswer?.TrySetResult(new(false, reason)) != true) GiveUpClone(reason);
             return;
         }
         if (Volatile.Read(ref restart) is { Begun: false } pending) pending.Answer(new(false, reason));

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 using Spectre.Console;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -146,6 +147,11 @@ internal sealed partial class ReinitWait
         {
             copy.Doing = "no answer";
             return;
+        }
+
+        if (ClusterView.Problems(status).FirstOrDefault(static problem => problem.Code == ProblemCodes.ReinitFailed) is { } failed)
+        {
+            throw new CliException($"{copy.Member}: {failed.Message}");
         }
 
         var state = SettingReader.Text(status["state"]) ?? "";

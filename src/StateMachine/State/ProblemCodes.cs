@@ -31,6 +31,8 @@ public static class ProblemCodes
     public const string NotStreaming = "replication.not-streaming";
     /// <summary>PostgreSQL refuses the agent's connection.</summary>
     public const string RefusesAgent = "postgres.refuses-agent";
+    /// <summary>A requested re-clone failed, and the old data was kept.</summary>
+    public const string ReinitFailed = "reinit.failed";
     /// <summary>A standby leader receives nothing from the remote primary.</summary>
     public const string RemoteSilent = "standby.remote-silent";
     /// <summary>The <c>replicatefrom</c> tags form a cycle.</summary>
