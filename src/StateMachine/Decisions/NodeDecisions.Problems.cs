@@ -15,13 +15,14 @@ public static partial class NodeDecisions
     private static string FailureCode(NodeView view)
     {
         if (!view.AreMarksKnown) return ProblemCodes.Marks;
-        if (view is { Data: UnusableData, Server: ServerStopped }) return NodeRule.DataUnusable.Id;
+        if (view is { Data: UnusableData, Server: ServerStopped, Disks.IsTroubled: false }) return NodeRule.DataUnusable.Id;
         if (view.State.SystemIdentifier == 0 && AttemptsOf(view, ActionKind.Initialize) is not null) return NodeRule.InitFailed.Id;
         if (view.Data is not PresentData && AttemptsOf(view, ActionKind.Clone) is not null) return NodeRule.FollowCloneFailed.Id;
         bool runs = view.Server is PrimaryServer or StandbyServer;
         if (!runs && AttemptsOf(view, ActionKind.Rewind) is not null) return NodeRule.RejoinRewindFailed.Id;
         if (!runs && AttemptsOf(view, ActionKind.StartStandby) is not null) return NodeRule.FollowStartFailed.Id;
         if (view.MissingWal is not null) return ProblemCodes.Reverted;
+        if (WhyStoppedInPause(view) is not null) return NodeRule.PauseNoStart.Id;
         if (IsCutOffFromRemote(view)) return ProblemCodes.RemoteSilent;
         return view.Server is StandbyServer && CircleOf(view) is not null ? ProblemCodes.ReplicationCycle : ProblemCodes.Unclassified;
     }
