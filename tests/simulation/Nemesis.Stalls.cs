@@ -47,13 +47,16 @@ internal sealed partial class Nemesis
         primary.Pg.Stall = fault;
         primary.Wake();
         if (fault == StallFault.CrashLoop) CrashAgain(primary);
+        // Commits wait for a moment while the synchronous standby names change, so the client tries throughout the last second.
+        bool wasServed = false;
+        for (int earlyMs = 100; earlyMs <= 1000; earlyMs += 100) world.After(ServedWithinMs - earlyMs, () => wasServed |= world.Nodes.Exists(ServesNewClient));
         world.After(ServedWithinMs, () =>
         {
             if (over) return;
             // With synchronous standbys out of reach, commits wait, and a failover loses nothing.
             bool isHarmless = fault == StallFault.Overload || (fault == StallFault.StandbysBlocked && !world.Options.Synchronous);
             if (isHarmless && world.Log.State.Lease?.Epoch != epoch) throw new InvariantViolation("calm", $"{fault} on {primary.Name} caused a failover");
-            if (!world.Nodes.Exists(ServesNewClient))
+            if (!wasServed)
                 throw new InvariantViolation("live", $"no new client can commit {ServedWithinMs} ms after {fault} on {primary.Name}");
             primary.Pg.Stall = StallFault.None;
             world.After(world.Rng.Between(500, 3000), Next);
