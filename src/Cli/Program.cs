@@ -3,6 +3,7 @@ using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Server;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 
 // Before anything else: a guard loads nothing that an agent or a command needs.
@@ -16,5 +17,7 @@ if (FirstProcess.IsThis && args is ["run" or "witness", ..])
 
 // What the service manager gave for the guard is passed on to the guard alone.
 if (args is ["run", ..]) HostNetwork.KeepRights();
+
+CertificateDownloads.DisableInProcess();
 
 return await CommandLine.RunAsync(args, Terminal.Process, ProgramName.Current);

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Agent.Configuration;
 
@@ -13,7 +14,7 @@ public static class NodeRequestTls
     /// <exception cref="IOException">A file cannot be read or used; the message names it.</exception>
     public static SslClientAuthenticationOptions Of(CtlSettings ctl, bool insecure)
     {
-        var options = new SslClientAuthenticationOptions();
+        var options = new SslClientAuthenticationOptions { CertificateChainPolicy = CertificateDownloads.OfflinePolicy() };
         string? reading = ctl.CertFile;
         try
         {
@@ -37,8 +38,7 @@ public static class NodeRequestTls
                 reading = file;
                 var roots = new X509Certificate2Collection();
                 roots.ImportFromPemFile(file);
-                options.CertificateChainPolicy = new X509ChainPolicy
-                { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+                options.CertificateChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
                 options.CertificateChainPolicy.CustomTrustStore.AddRange(roots);
             }
         }

@@ -87,8 +87,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         AskAsync(address, limit, cancellation, async timeout =>
     {
         await using LocalServer server = LocalServer.At(address, replication, "", null);
-        await using PhysicalReplicationConnection connection = new(server.ConnectionString);
-        await connection.Open(timeout);
+        await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
         return ((ulong?)ulong.Parse((await connection.IdentifySystem(timeout)).SystemId, CultureInfo.InvariantCulture), (string?)null);
     });
 

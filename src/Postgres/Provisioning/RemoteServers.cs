@@ -77,16 +77,17 @@ public static class RemoteServers
         (RemoteStatus? status, string? problem) = await LeaderInspection.AskAsync<RemoteStatus>(address, limit, cancellation, async timeout =>
         {
             await using LocalServer server = LocalServer.At(address, replication, "", null);
-            await using PhysicalReplicationConnection connection = new(server.ConnectionString);
+            PhysicalReplicationConnection opened;
             try
             {
-                await connection.Open(timeout);
+                opened = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
             }
             catch (PostgresException refused)
             {
                 refusal = $"{address}: {refused.MessageText}";
                 throw;
             }
+            await using PhysicalReplicationConnection connection = opened;
             ReplicationSystemIdentification system = await connection.IdentifySystem(timeout);
             bool isReadOnly = await connection.Show("transaction_read_only", timeout) == "on";
             return ((RemoteStatus?)new(address, ulong.Parse(system.SystemId, CultureInfo.InvariantCulture), new(system.Timeline), new((ulong)system.XLogPos),

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Npgsql;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Queries;
 
@@ -27,19 +28,20 @@ public sealed class SqlClient : IAsyncDisposable
 
     /// <summary>Connects, for at most five seconds.</summary>
     /// <exception cref="SqlFailedException">It cannot.</exception>
-    public static async Task<SqlClient> OpenAsync(SqlLogin login, CancellationToken cancellation)
-    {
-        NpgsqlDataSource source = new NpgsqlSlimDataSourceBuilder(ConnectionString(login)).EnableTransportSecurity().Build();
-        try
+    public static Task<SqlClient> OpenAsync(SqlLogin login, CancellationToken cancellation) =>
+        TranslateAsync(() => LibpqLogin.OpenAsync(ConnectionString(login), ServerParameters.None, async (text, configureTls) =>
         {
-            return new(source, await TranslateAsync(() => source.OpenConnectionAsync(cancellation).AsTask()));
-        }
-        catch
-        {
-            await source.DisposeAsync();
-            throw;
-        }
-    }
+            NpgsqlDataSource source = new NpgsqlSlimDataSourceBuilder(text).EnableTransportSecurity().Build();
+            try
+            {
+                return new SqlClient(source, await LibpqLogin.ConnectAsync(source, configureTls, cancellation));
+            }
+            catch
+            {
+                await source.DisposeAsync();
+                throw;
+            }
+        }));
 
     /// <summary>Whether the server is a standby.</summary>
     /// <exception cref="SqlFailedException">The server refused, or is gone.</exception>

@@ -232,8 +232,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
         try
         {
             // A logical connection names a database, so that the rules of pg_hba.conf for the superuser cover it; nothing is decoded.
-            await using LogicalReplicationConnection connection = new(server.ConnectionString);
-            await connection.Open(timeout.Token);
+            await using var connection = await server.OpenReplicationAsync<LogicalReplicationConnection>(timeout.Token);
             return new(checked((uint)(await connection.IdentifySystem(timeout.Token)).Timeline));
         }
         catch (Exception e) when (IsExpected(e))

@@ -1,6 +1,9 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using Npgsql;
+using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Status;
 
@@ -10,10 +13,10 @@ public sealed class LocalServer : IAsyncDisposable
     // Asked at every connection: at first there may be no data directory, and a server that was started again may listen elsewhere, or be of another version.
     private readonly Func<string> describe;
     private readonly Lock gate = new();
-    private string described = "";
-    private NpgsqlDataSource? source;
+    private readonly Credentials user;
+    private readonly Dictionary<string, NpgsqlDataSource> sources = [];
 
-    private LocalServer(Func<string> describe) => this.describe = describe;
+    private LocalServer(Func<string> describe, Credentials user) => (this.describe, this.user) = (describe, user);
 
     /// <summary>With the password: never for a log or another process.</summary>
     internal string ConnectionString => describe();
@@ -62,7 +65,7 @@ public sealed class LocalServer : IAsyncDisposable
         At(() => address, user, database, () => SessionOptions.Of(0, statementTimeout));
 
     private static LocalServer At(Func<PostgresAddress> address, Credentials user, string database, Func<string> ofSession) =>
-        new(() => Describe(address(), user, database, ofSession()));
+        new(() => Describe(address(), user, database, ofSession()), user);
 
     private static string Describe(PostgresAddress address, Credentials user, string database, string ofSession)
     {
@@ -99,20 +102,42 @@ public sealed class LocalServer : IAsyncDisposable
     }
 
     /// <summary>Opens a connection; the caller disposes it.</summary>
-    public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) => Source().OpenConnectionAsync(cancellation);
+    public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) =>
+        new(LoginAsync((text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, cancellation)));
 
-    private NpgsqlDataSource Source()
+    /// <summary>Opens a physical or logical replication connection; the caller disposes it.</summary>
+    internal Task<T> OpenReplicationAsync<T>(CancellationToken cancellation) where T : ReplicationConnection, new() =>
+        LoginAsync(async (text, configureTls) =>
+        {
+            T connection = new() { ConnectionString = text };
+            InnerConnection(connection).SslClientAuthenticationOptionsCallback = configureTls;
+            try
+            {
+                await connection.Open(cancellation);
+                return connection;
+            }
+            catch
+            {
+                await connection.DisposeAsync();
+                throw;
+            }
+        });
+
+    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt) => LibpqLogin.OpenAsync(ConnectionString, user.Options, attempt);
+
+    // Npgsql has no public way to set the TLS options of a replication connection.
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_npgsqlConnection")]
+    private static extern ref NpgsqlConnection InnerConnection(ReplicationConnection connection);
+
+    private NpgsqlDataSource Source(string connectionString)
     {
-        string now = ConnectionString;
         lock (gate)
         {
-            if (source is not null && now == described) return source;
-            NpgsqlSlimDataSourceBuilder builder = new(now);
+            if (sources.TryGetValue(connectionString, out NpgsqlDataSource? source)) return source;
+            NpgsqlSlimDataSourceBuilder builder = new(connectionString);
             builder.EnableTransportSecurity();
             builder.EnableIntegratedSecurity();
-            // The one before is left to whoever connects by it at this moment: without a pool it holds nothing.
-            (described, source) = (now, builder.Build());
-            return source;
+            return sources[connectionString] = builder.Build();
         }
     }
 
@@ -170,7 +195,6 @@ public sealed class LocalServer : IAsyncDisposable
         if (user.Options.TryGetValue("sslkey", out string? key)) options.SslKey = key;
         if (user.Options.TryGetValue("sslpassword", out string? password)) options.SslPassword = password;
         if (!user.TrustsSystem && user.Options.TryGetValue("sslrootcert", out string? root)) options.RootCertificate = root;
-        // Not sslcrl: Npgsql cannot read one. It would ask the authority over the network instead, and refuse every certificate that does not say where.
         if (user.Options.GetValueOrDefault("sslnegotiation") == "direct" && options.SslMode >= SslMode.Require) options.SslNegotiation = SslNegotiation.Direct;
         if (Enum.TryParse(user.Options.GetValueOrDefault("channel_binding"), ignoreCase: true, out ChannelBinding binding)) options.ChannelBinding = binding;
         if (user.Options.TryGetValue("krbsrvname", out string? service)) options.KerberosServiceName = service;
@@ -181,10 +205,14 @@ public sealed class LocalServer : IAsyncDisposable
     }
 
     /// <summary>Connections that were made stay, and who makes another gets it: settings change while PostgreSQL is looked at with the former ones.</summary>
-    public ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
-        NpgsqlDataSource? last;
-        lock (gate) (last, source) = (source, null);
-        return last?.DisposeAsync() ?? ValueTask.CompletedTask;
+        NpgsqlDataSource[] used;
+        lock (gate)
+        {
+            used = [.. sources.Values];
+            sources.Clear();
+        }
+        foreach (NpgsqlDataSource source in used) await source.DisposeAsync();
     }
 }

@@ -66,8 +66,7 @@ internal static class SlotKeeper
         limit.CancelAfter(StreamLimit);
         try
         {
-            await using PhysicalReplicationConnection stream = new(replication.ConnectionString);
-            await stream.Open(limit.Token);
+            await using var stream = await replication.OpenReplicationAsync<PhysicalReplicationConnection>(limit.Token);
             NpgsqlLogSequenceNumber at = new(position.Value);
             await foreach (XLogDataMessage _ in stream.StartReplication(new PhysicalReplicationSlot(SlotPlan.Keeper), at, limit.Token))
             {

@@ -106,8 +106,7 @@ public static class PostgresqlSchema
         .. new[] { "sslmode", "sslkey", "sslcert", "sslrootcert", "sslcrl", "sslcrldir", "sslnegotiation", "gssencmode", "channel_binding" }
             .Select(
                 k => Of(k, SettingType.Text,
-                    $"libpq {k} of connections of this "
-                        + $"user{(k.StartsWith("sslcrl", StringComparison.Ordinal) ? "; PostgreSQL's programs look at it, the agent's own logins do not" : "")}.")),
+                    $"libpq {k} of connections of this user.")),
         Of("sslpassword", SettingType.Secret, "Password of sslkey."),
     ], Local, required: required);
 
