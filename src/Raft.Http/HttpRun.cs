@@ -25,7 +25,7 @@ namespace Patroni.Raft.Raft.Http;
 /// <param name="patience">How long the sender of a request waits for the answer.</param>
 internal sealed class HttpRun(
     ServiceProvider services, DurableLog log, UriFeed feed, IPEndPoint bind, IConnectionListenerFactory connections, TimeSpan patience)
-    : ConsensusRun(services.GetRequiredService<IStandbyModeSupport>(), log)
+    : ConsensusRun(services.GetRequiredService<IStandbyModeSupport>(), log, feed.Plan.VotesOnly)
 {
     /// <summary>A batch holds one entry at least, and a proposal may have 4 MiB.</summary>
     private const long RequestBytesLimit = 64 * 1024 * 1024;
@@ -40,7 +40,7 @@ internal sealed class HttpRun(
     public override Task<bool> RemoveMemberAsync(EndPoint address, CancellationToken cancellation) =>
         cluster.RemoveMemberAsync(MemberUri.Of(address).Uri, cancellation);
 
-    protected override EndPoint AddressOf(EndPoint member) => MemberUri.Address(((UriEndPoint)member).Uri);
+    public override EndPoint AddressOf(EndPoint member) => MemberUri.Address(((UriEndPoint)member).Uri);
 
     protected override async Task StartCoreAsync(CancellationToken cancellation)
     {

@@ -33,7 +33,7 @@ public sealed class HttpTransport : RaftTransport
     {
         var self = MemberUri.Of(setup.Options.SelfEndPoint);
         var log = setup.OpenLog(ClusterMemberId.FromEndPoint(self));
-        var feed = new UriFeed(setup.Store);
+        var feed = new UriFeed(setup.Store, setup.Plan);
         var services = new ServiceCollection();
         services.AddOptions();
         services.AddMetrics();
@@ -41,7 +41,7 @@ public sealed class HttpTransport : RaftTransport
         services.AddSingleton(static _ => new DiagnosticListener("Patroni.Raft.Raft.Http"));
         services.AddSingleton<IPersistentState>(log);
         services.AddSingleton<IClusterConfigurationStorage<UriEndPoint>>(feed);
-        services.AddSingleton<IHttpMessageHandlerFactory>(new PeerHandlers(setup.Dialer, setup.RequestTimeout));
+        services.AddSingleton<IHttpMessageHandlerFactory>(new PeerHandlers(setup.Dialer, setup.ConnectTimeout));
         services.ConfigureLocalNode(member => Configure(member, self, setup));
         return new HttpRun(services.BuildServiceProvider(), log, feed, setup.Options.BindEndPoint, setup.Listener.For(Purpose), setup.RequestTimeout);
     }
@@ -50,11 +50,12 @@ public sealed class HttpTransport : RaftTransport
     {
         member.PublicEndPoint = self.Uri;
         member.ColdStart = false;
-        member.LowerElectionTimeout = (int)setup.Options.ElectionTimeoutLower.TotalMilliseconds;
+        member.Standby = setup.Plan.VotesOnly;
+        member.LowerElectionTimeout = (int)setup.ShortestSilence.TotalMilliseconds;
         member.UpperElectionTimeout = (int)setup.LongestSilence.TotalMilliseconds;
         member.RpcTimeout = setup.RequestTimeout;
         member.RequestTimeout = setup.RequestTimeout;
-        member.HeartbeatThreshold = ConsensusSetup.HeartbeatThreshold;
+        member.HeartbeatThreshold = setup.HeartbeatThreshold;
         member.WarmupRounds = ConsensusSetup.WarmupRounds;
         member.ProtocolVersion = HttpProtocolVersion.Http1;
         member.ProtocolVersionPolicy = HttpVersionPolicy.RequestVersionExact;

@@ -8,7 +8,7 @@ using Patroni.Raft.Raft.Node;
 namespace Patroni.Raft.Raft.Http;
 
 /// <summary>The member list of the log with URIs for addresses.</summary>
-internal sealed class UriFeed(LogStore store) : ConfigurationFeed<UriEndPoint>(store)
+internal sealed class UriFeed(LogStore store, ElectionPlan plan) : ConfigurationFeed<UriEndPoint>(store, plan)
 {
     protected override IClusterConfiguration<UriEndPoint> View(GroupConfiguration configuration) => new UriMembers(configuration);
 

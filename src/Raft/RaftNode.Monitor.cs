@@ -78,7 +78,7 @@ public sealed partial class RaftNode
 
             try
             {
-                if (await LeaveIfStalledAsync(current, token))
+                if (await LeaveIfStalledAsync(current, token) || await ReviewElectionAsync(silent, token))
                 {
                     continue;
                 }

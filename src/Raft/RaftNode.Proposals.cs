@@ -254,7 +254,8 @@ public sealed partial class RaftNode
         LeaderEndPoint,
         options.Metadata,
         cluster is null ? string.Empty : transport.Name,
-        Wanted.Name);
+        Wanted.Name,
+        store is null ? null : LogFacts.Of(store, isRestarting));
 
     /// <summary>What other nodes may ask.</summary>
     private sealed class Requests(RaftNode node) : IPeerRequests

@@ -16,6 +16,7 @@ public sealed partial class RaftNode
     private Func<RaftTransport, ConsensusRun>? createConsensus;
     private volatile RaftTransport transport;
     private volatile RaftTransport? next;
+    private volatile bool isRestarting;
     private Task review = Task.CompletedTask;
     private long nextReview;
     private string moveWaitsFor = "";
@@ -144,10 +145,18 @@ public sealed partial class RaftNode
     /// <summary>Ends the consensus, whatever it is at, and begins it once more: as a follower.</summary>
     private async Task BeginAnewAsync(RaftTransport chosen, CancellationToken cancellation)
     {
+        isRestarting = true;
         try
         {
             await StopConsensusAsync();
             transport = chosen;
+            // The library must not see the term change between two steps of a request, so it is adopted while no consensus runs.
+            if (plan.Term > Term)
+            {
+                // A refusal means that a higher term was written first. A failed write stops the node by itself.
+                await store!.UpdateTermAsync(plan.Term).WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
             await StartConsensusAsync(cancellation);
         }
         catch (Exception e) when (e is not OperationCanceledException)
@@ -155,6 +164,10 @@ public sealed partial class RaftNode
             // Without a consensus the node would look alive and never hear of a leader again.
             stopped.TrySetException(new RaftStoppedException($"The consensus could not be started over {chosen}: {e.Message}", e));
             _ = stopped.Task.Exception;
+        }
+        finally
+        {
+            isRestarting = false;
         }
     }
 
@@ -236,24 +249,24 @@ public sealed partial class RaftNode
 
     /// <summary>Asks the other members who they are; null for one that does not answer within an election timeout.</summary>
     private IEnumerable<Task<(EndPoint Member, NodeFacts? Facts)>> AskMembers(CancellationToken cancellation)
-    {
-        return Members.Where(member => !member.Equals(SelfEndPoint)).Select(AskAsync);
+        => Members.Where(member => !member.Equals(SelfEndPoint))
+            .Select(async member => (member, await AskAsync(member, options.ElectionTimeoutUpper, cancellation)));
 
-        async Task<(EndPoint Member, NodeFacts? Facts)> AskAsync(EndPoint member)
+    /// <summary>The facts of a node of this group; null when it does not answer in time, or belongs to another group.</summary>
+    private async Task<NodeFacts?> AskAsync(EndPoint peer, TimeSpan timeout, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout);
+        try
         {
-            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            limit.CancelAfter(options.ElectionTimeoutUpper);
-            try
-            {
-                var facts = await client.GetFactsAsync(member, limit.Token);
-                // One that was killed early may not know its group's identity yet.
-                return (member, Hello.Judge(meta.Identity, facts.Identity) is HandshakeAnswer.Accepted ? facts : null);
-            }
-            catch (Exception e) when (e is IOException or OperationCanceledException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-                return (member, null);
-            }
+            var facts = await client.GetFactsAsync(peer, limit.Token);
+            // One that was killed early may not know its group's identity yet.
+            return Hello.Judge(meta.Identity, facts.Identity) is HandshakeAnswer.Accepted ? facts : null;
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return null;
         }
     }
 

@@ -271,14 +271,15 @@ public sealed partial class RaftNode : IAsyncDisposable
         }
 
         var fetcher = new SnapshotFetcher(client, options.ElectionTimeoutLower / 2, stopping.Token);
+        var repeater = new AppendRepeater(store, self, AskFollowerAsync, StallLimit);
         var setup = new ConsensusSetup(
             options,
             store,
-            alias => new DurableLog(store, applier, fetcher, SelfEndPoint, directory.IdlePath, options.BatchBytesLimit, alias),
+            alias => new DurableLog(store, applier, fetcher, SelfEndPoint, directory.IdlePath, options.BatchBytesLimit, alias, repeater),
             listener,
             dialer,
             new QuietLoggerFactory(loggerFactory));
-        createConsensus = chosen => chosen.Create(setup);
+        createConsensus = chosen => chosen.Create(setup with { Plan = plan });
         RestrictDirectory();
         Begun = Task.Run(BeginAsync, CancellationToken.None);
     }

@@ -27,6 +27,8 @@ internal sealed partial class LogStore : IAsyncDisposable
     private long fileLength;
     private long fsyncTicks;
     private long fsyncCount;
+    private long lastFsyncTicks;
+    private long recentFsyncTicks;
     private long writingSince;
 
     private LogStore(ILogDirectory directory, RecoveredLog recovered, LogStoreOptions options, ClusterMemberId self)
@@ -76,6 +78,9 @@ internal sealed partial class LogStore : IAsyncDisposable
 
     /// <summary>Total time and number of fsyncs.</summary>
     public (TimeSpan Total, long Count) Fsyncs => (Stopwatch.GetElapsedTime(0, Volatile.Read(ref fsyncTicks)), Volatile.Read(ref fsyncCount));
+
+    /// <summary>The shorter of the last two fsyncs: a single slow one says little about the next.</summary>
+    public TimeSpan RecentFsync => Stopwatch.GetElapsedTime(0, Volatile.Read(ref recentFsyncTicks));
 
     /// <summary>How long the writer has been at what it writes now: for as long as the disk hangs; zero when it writes nothing.</summary>
     public TimeSpan WritingFor => Volatile.Read(ref writingSince) is > 0 and var since ? Stopwatch.GetElapsedTime(since) : TimeSpan.Zero;
@@ -266,7 +271,10 @@ internal sealed partial class LogStore : IAsyncDisposable
         {
             var start = Stopwatch.GetTimestamp();
             writer.Flush();
-            Interlocked.Add(ref fsyncTicks, Stopwatch.GetTimestamp() - start);
+            var ticks = Stopwatch.GetTimestamp() - start;
+            Volatile.Write(ref recentFsyncTicks, Math.Min(ticks, lastFsyncTicks));
+            lastFsyncTicks = ticks;
+            Interlocked.Add(ref fsyncTicks, ticks);
             Interlocked.Increment(ref fsyncCount);
         }
 

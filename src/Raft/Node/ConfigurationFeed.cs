@@ -15,11 +15,15 @@ internal abstract class ConfigurationFeed<TAddress> : IClusterConfigurationStora
     private readonly LogStore store;
     private Func<IClusterConfiguration<TAddress>, CancellationToken, ValueTask>? handlers;
 
-    protected ConfigurationFeed(LogStore store)
+    protected ConfigurationFeed(LogStore store, ElectionPlan plan)
     {
+        Plan = plan;
         this.store = store;
         store.ConfigurationChanged += OnChanged;
     }
+
+    /// <summary>Its unknown candidates are added to every list, because the library votes only for members.</summary>
+    public ElectionPlan Plan { get; }
 
     public event Func<IClusterConfiguration<TAddress>, CancellationToken, ValueTask> ConfigurationChanged
     {
@@ -28,7 +32,7 @@ internal abstract class ConfigurationFeed<TAddress> : IClusterConfigurationStora
     }
 
     public ValueTask<IClusterConfiguration<TAddress>> LoadConfigurationAsync(CancellationToken cancellation = default)
-        => new(View(store.Configuration.Members));
+        => new(ViewWithCandidates(store.Configuration.Members));
 
     ValueTask<(IDataTransferObject Configuration, long Version)> IClusterConfigurationStorage.LoadConfigurationAsync(CancellationToken cancellation)
     {
@@ -46,12 +50,15 @@ internal abstract class ConfigurationFeed<TAddress> : IClusterConfigurationStora
     /// <summary>The list with the transport's addresses. Its encoding stays that of the log, which is the same for all transports.</summary>
     protected abstract IClusterConfiguration<TAddress> View(GroupConfiguration configuration);
 
+    private IClusterConfiguration<TAddress> ViewWithCandidates(GroupConfiguration configuration)
+        => View(Plan.VotesOnly ? new(configuration.Members.Union(Plan.UnknownCandidates)) : configuration);
+
     /// <summary>Runs on the log's writer thread; the library's handler only puts the list into an unbounded queue.</summary>
     private void OnChanged(GroupConfiguration configuration)
     {
         if (handlers is { } present)
         {
-            var pending = present(View(configuration), CancellationToken.None);
+            var pending = present(ViewWithCandidates(configuration), CancellationToken.None);
             if (!pending.IsCompleted)
             {
                 _ = pending.AsTask();

@@ -18,7 +18,8 @@ namespace Patroni.Raft.Raft.Node;
 /// transport.
 /// </remarks>
 internal sealed class DurableLog(
-    LogStore store, Applier applier, SnapshotFetcher fetcher, EndPoint self, string idlePath, long batchBytesLimit, ClusterMemberId alias = default)
+    LogStore store, Applier applier, SnapshotFetcher fetcher, EndPoint self, string idlePath, long batchBytesLimit, ClusterMemberId alias = default,
+    AppendRepeater? repeater = null)
     : WriteAheadLog(new Options { Location = idlePath, ChunkSize = 4096 }, IStateMachine.CreateNoOp()), IPersistentState
 {
     private readonly ClusterMemberId own = ClusterMemberId.FromEndPoint(self);
@@ -137,7 +138,7 @@ internal sealed class DurableLog(
 
         if (startIndex > endIndex)
         {
-            return reader.ReadAsync<LogEntry, LogEntry[]>([], null, cancellation);
+            return SendAsync([]);
         }
 
         if (startIndex <= store.BaseIndex)
@@ -146,8 +147,12 @@ internal sealed class DurableLog(
         }
 
         var slice = store.Slice(startIndex, endIndex, batchBytesLimit);
-        var sending = reader.ReadAsync<LogEntry, LogEntry[]>(slice, null, cancellation);
+        var sending = SendAsync(slice);
         return startIndex + slice.Length > endIndex ? sending : AsPartAsync(sending);
+
+        ValueTask<TResult> SendAsync(LogEntry[] entries) => repeater is null || reader.LogEntryMetadataOnly
+            ? reader.ReadAsync<LogEntry, LogEntry[]>(entries, null, cancellation)
+            : repeater.SendAsync(reader, entries, startIndex, endIndex, cancellation);
     }
 
     /// <summary>

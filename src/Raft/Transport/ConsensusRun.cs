@@ -17,25 +17,41 @@ namespace Patroni.Raft.Raft.Transport;
 internal sealed record ConsensusSetup(
     RaftOptions Options, LogStore Store, Func<ClusterMemberId, DurableLog> OpenLog, PeerListener Listener, PeerDialer Dialer, ILoggerFactory Loggers)
 {
-    /// <summary>At most the lower election timeout, or a hung member keeps the others from electing (finding 6 of docs/raft-log.md).</summary>
-    public TimeSpan RequestTimeout => Options.ElectionTimeoutLower * 0.9;
+    public ElectionPlan Plan { get; init; } = ElectionPlan.Usual;
+
+    /// <summary>A connection needs no disk, so this limit is the same with every plan.</summary>
+    public TimeSpan ConnectTimeout => Options.ElectionTimeoutLower * 0.9;
+
+    /// <summary>
+    /// At most the lower election timeout, or a hung member keeps the others from electing (finding 6 of docs/raft-log.md). A vote takes two fsyncs.
+    /// </summary>
+    public TimeSpan RequestTimeout => IsSlow ? (2 * Plan.FsyncAllowance) + (0.2 * Options.ElectionTimeoutLower) : ConnectTimeout;
+
+    /// <summary>
+    /// The shortest silence before an election. A candidate writes its term before it asks for votes, so on slow disks random timeouts alone would nearly
+    /// always split the vote. The candidates take turns by rank instead.
+    /// </summary>
+    public TimeSpan ShortestSilence => IsSlow ? (RequestTimeout / 0.9) + (Plan.Rank * RequestTimeout) : Options.ElectionTimeoutLower;
 
     /// <summary>
     /// The longest silence before an election: half as long again as the shortest. A majority must have waited for the leader before anybody is elected, so
     /// that of three nodes the last survivor's silence counts; drawn from a wider range it would be longer, from a narrower one two would ask for votes at
     /// once.
     /// </summary>
-    public TimeSpan LongestSilence => TimeSpan.FromTicks(Math.Min((Options.ElectionTimeoutLower * 1.5).Ticks, Options.ElectionTimeoutUpper.Ticks));
+    public TimeSpan LongestSilence => ShortestSilence
+        + TimeSpan.FromTicks(Math.Min(Options.ElectionTimeoutLower.Ticks / 2, (Options.ElectionTimeoutUpper - Options.ElectionTimeoutLower).Ticks));
 
-    /// <summary>Heartbeats in parts of the lower election timeout.</summary>
-    public const double HeartbeatThreshold = 0.4;
+    /// <summary>Heartbeats in parts of <see cref="ShortestSilence"/>. Their interval is the same with every plan, because the followers' plans differ.</summary>
+    public double HeartbeatThreshold => 0.4 * (Options.ElectionTimeoutLower / ShortestSilence);
+
+    private bool IsSlow => Plan.FsyncAllowance > TimeSpan.Zero;
 
     /// <summary>Rounds in which a new member may catch up with the log.</summary>
     public const int WarmupRounds = 200;
 }
 
 /// <summary>The library's consensus over one transport, from its start until this node stops or changes to another transport.</summary>
-internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log) : IAsyncDisposable
+internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log, bool votesOnly) : IAsyncDisposable
 {
     /// <summary>Maybe the leader changed; look.</summary>
     public event Action? LeaderChanged;
@@ -119,7 +135,11 @@ internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log
     /// <summary>Gives votes, but does not stand for election.</summary>
     public async Task StandAsideAsync(CancellationToken cancellation) => await cluster.EnableStandbyModeAsync(cancellation);
 
-    public async Task StandAgainAsync(CancellationToken cancellation) => await cluster.RevertToNormalModeAsync(cancellation);
+    public async Task StandAgainAsync(CancellationToken cancellation)
+    {
+        // The member list of such a run includes unknown candidates, so it must never be used to count a majority.
+        if (!votesOnly) await cluster.RevertToNormalModeAsync(cancellation);
+    }
 
     /// <returns>False when the node did not catch up.</returns>
     public abstract Task<bool> AddMemberAsync(EndPoint address, CancellationToken cancellation);
@@ -127,7 +147,7 @@ internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log
     public abstract Task<bool> RemoveMemberAsync(EndPoint address, CancellationToken cancellation);
 
     /// <summary>The address as configuration and log have it.</summary>
-    protected abstract EndPoint AddressOf(EndPoint member);
+    public abstract EndPoint AddressOf(EndPoint member);
 
     protected abstract Task StartCoreAsync(CancellationToken cancellation);
 

@@ -13,6 +13,8 @@ internal sealed class PeerContacts
 
     public TimeSpan? SinceHeard(EndPoint peer) => contacts.TryGetValue(peer, out var contact) ? contact.Age : null;
 
+    public IEnumerable<EndPoint> HeardWithin(TimeSpan time) => contacts.Where(pair => pair.Value.Age < time).Select(pair => pair.Key);
+
     internal sealed class Contact
     {
         private long lastHeard;

@@ -41,6 +41,7 @@ internal enum ForwardStatus : byte
 /// <param name="Metadata">Free facts.</param>
 /// <param name="Transport">Over what its consensus runs; empty while it does not run.</param>
 /// <param name="WantedTransport">Its <c>raft.transport</c>.</param>
+/// <param name="Log">Its log; null before the log is open, and from an earlier version.</param>
 internal sealed record NodeFacts(
     EndPoint Self,
     GroupIdentity Identity,
@@ -52,7 +53,8 @@ internal sealed record NodeFacts(
     EndPoint? Leader,
     ImmutableDictionary<string, string> Metadata,
     string Transport,
-    string WantedTransport)
+    string WantedTransport,
+    LogFacts? Log = null)
 {
     public byte[] Encode()
     {
@@ -79,6 +81,7 @@ internal sealed record NodeFacts(
 
         writer.Text(Transport);
         writer.Text(WantedTransport);
+        Log?.Write(writer);
         return writer.ToArray();
     }
 
@@ -108,7 +111,8 @@ internal sealed record NodeFacts(
         // A node of an earlier version says nothing about it and knows one only.
         var (transport, wanted) = reader.Remaining > 0 ? (reader.Text(), reader.Text()) : (RaftTransport.Tcp.Name, RaftTransport.Tcp.Name);
         return new NodeFacts(
-            self, identity, incarnation, hasLog, initial, members, formation.ToImmutable(), leader, metadata.ToImmutable(), transport, wanted);
+            self, identity, incarnation, hasLog, initial, members, formation.ToImmutable(), leader, metadata.ToImmutable(), transport, wanted,
+            reader.Remaining > 0 ? LogFacts.Read(ref reader) : null);
     }
 
     private static void WriteAddresses(ByteWriter writer, IReadOnlyCollection<EndPoint> addresses)

@@ -15,18 +15,19 @@ internal sealed class TcpTransport() : RaftTransport("tcp")
     internal override ConsensusRun Create(ConsensusSetup setup)
     {
         var options = setup.Options;
-        var feed = new Feed(setup.Store);
+        var feed = new Feed(setup.Store, setup.Plan);
         var log = setup.OpenLog(ClusterMemberId.FromEndPoint(options.SelfEndPoint));
         var cluster = new RaftCluster(new RaftCluster.CustomTransportConfiguration(options.BindEndPoint, setup.Listener.For(Purpose), setup.Dialer)
         {
             PublicEndPoint = options.SelfEndPoint,
             ConfigurationStorage = feed,
             ColdStart = false,
-            LowerElectionTimeout = (int)options.ElectionTimeoutLower.TotalMilliseconds,
+            Standby = setup.Plan.VotesOnly,
+            LowerElectionTimeout = (int)setup.ShortestSilence.TotalMilliseconds,
             UpperElectionTimeout = (int)setup.LongestSilence.TotalMilliseconds,
             RequestTimeout = setup.RequestTimeout,
-            ConnectTimeout = setup.RequestTimeout,
-            HeartbeatThreshold = ConsensusSetup.HeartbeatThreshold,
+            ConnectTimeout = setup.ConnectTimeout,
+            HeartbeatThreshold = setup.HeartbeatThreshold,
             WarmupRounds = ConsensusSetup.WarmupRounds,
             LoggerFactory = setup.Loggers,
         })
@@ -36,18 +37,18 @@ internal sealed class TcpTransport() : RaftTransport("tcp")
         return new Run(cluster, log, feed);
     }
 
-    private sealed class Feed(LogStore store) : ConfigurationFeed<EndPoint>(store)
+    private sealed class Feed(LogStore store, ElectionPlan plan) : ConfigurationFeed<EndPoint>(store, plan)
     {
         protected override IClusterConfiguration<EndPoint> View(GroupConfiguration configuration) => configuration;
     }
 
-    private sealed class Run(RaftCluster cluster, DurableLog log, Feed feed) : ConsensusRun(cluster, log)
+    private sealed class Run(RaftCluster cluster, DurableLog log, Feed feed) : ConsensusRun(cluster, log, feed.Plan.VotesOnly)
     {
         public override Task<bool> AddMemberAsync(EndPoint address, CancellationToken cancellation) => cluster.AddMemberAsync(address, cancellation);
 
         public override Task<bool> RemoveMemberAsync(EndPoint address, CancellationToken cancellation) => cluster.RemoveMemberAsync(address, cancellation);
 
-        protected override EndPoint AddressOf(EndPoint member) => member;
+        public override EndPoint AddressOf(EndPoint member) => member;
 
         protected override Task StartCoreAsync(CancellationToken cancellation) => cluster.StartAsync(cancellation);
 

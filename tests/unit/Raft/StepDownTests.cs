@@ -27,13 +27,13 @@ public sealed class StepDownTests
         Assert.False(state.HasAskedAnother);
     }
 
-    private sealed class Run(IStandbyModeSupport cluster) : ConsensusRun(cluster, null!)
+    private sealed class Run(IStandbyModeSupport cluster) : ConsensusRun(cluster, null!, votesOnly: false)
     {
         public override Task<bool> AddMemberAsync(EndPoint address, CancellationToken cancellation) => throw new NotSupportedException();
 
         public override Task<bool> RemoveMemberAsync(EndPoint address, CancellationToken cancellation) => throw new NotSupportedException();
 
-        protected override EndPoint AddressOf(EndPoint member) => member;
+        public override EndPoint AddressOf(EndPoint member) => member;
 
         protected override Task StartCoreAsync(CancellationToken cancellation) => throw new NotSupportedException();
 
