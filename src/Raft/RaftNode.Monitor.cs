@@ -107,9 +107,9 @@ public sealed partial class RaftNode
     private void KeepConnections(ConsensusRun current, RequestCollector collector)
     {
         var members = Members;
-        foreach (var member in members)
+        foreach (var member in members.OfType<DnsEndPoint>())
         {
-            dialer.Resolver.Prepare(member);
+            PeerResolver.Shared.Prepare(member.Host);
         }
 
         if (meta.Identity.IsKnown && current.LeadershipOrNull is { } leading)

@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Net.Sockets;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -94,7 +95,7 @@ internal sealed class HostReach(Action ended, CancellationToken ending)
         var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(host, port, limit.Token);
+            await client.ConnectAsync(await HostLookup.AddressesAsync(host, limit.Token), port, limit.Token);
             return (ContactKind.Accepted, client);
         }
         catch (SocketException refused) when (refused.SocketErrorCode is SocketError.ConnectionRefused or SocketError.ConnectionReset)

@@ -14,6 +14,7 @@ namespace Patroni.Raft.Agent.Node;
 internal sealed class Voter : IDisposable
 {
     private readonly CancellationTokenSource ending = new();
+    private readonly MemberAddresses addresses;
 
     public Voter(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog)
     {
@@ -25,6 +26,7 @@ internal sealed class Voter : IDisposable
         Certificates = CertificateWatch.Of(configuration, raft, loggers);
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
+        addresses = new(cluster);
         cluster.Changed += Mailbox.Wake;
         raft.LeadershipChanged += OnLeadershipChanged;
     }
@@ -59,6 +61,7 @@ internal sealed class Voter : IDisposable
         Cluster.Changed -= Mailbox.Wake;
         Raft.LeadershipChanged -= OnLeadershipChanged;
         RaftProbe.Dispose();
+        addresses.Dispose();
     }
 
     private void OnLeadershipChanged(LeadershipChange change) => Mailbox.Wake();

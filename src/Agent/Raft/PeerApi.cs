@@ -1,5 +1,7 @@
+using System.Net.Sockets;
 using System.Text;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Raft;
 
 namespace Patroni.Raft.Agent.Raft;
@@ -32,6 +34,22 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
     /// <inheritdoc/>
     public void Dispose() => client?.Http.Dispose();
 
+    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            var peer = context.DnsEndPoint;
+            await socket.ConnectAsync(await HostLookup.AddressesAsync(peer.Host, cancellation), peer.Port, cancellation);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
     private HttpClient Client(CtlSettings ctl)
     {
         lock (gate)
@@ -39,6 +57,7 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
             // The very section: after a reload its files may hold other certificates under the same names.
             if (client is { } known && ReferenceEquals(known.Settings, ctl)) return known.Http;
             var handler = new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = NodeRequestTls.Of(ctl, ctl.Insecure) };
+            handler.ConnectCallback = ConnectAsync;
             // The one before is left to who asks by it at this moment: its end would be taken for no answer, which in failsafe mode costs the primary.
             client = (ctl, new(new NodeSigning(_ => nodeKey, handler)) { Timeout = Timeout.InfiniteTimeSpan });
             return client.Value.Http;

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Poolers;
 
@@ -61,7 +62,7 @@ public static class Route
         patience.CancelAfter(limit);
         try
         {
-            await client.ConnectAsync(address.Host, address.Port, patience.Token);
+            await client.ConnectAsync(await HostLookup.AddressesAsync(address.Host, patience.Token), address.Port, patience.Token);
             return null;
         }
         catch (SocketException error)

@@ -103,7 +103,7 @@ public sealed class LocalServer : IAsyncDisposable
 
     /// <summary>Opens a connection; the caller disposes it.</summary>
     public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) =>
-        new(LoginAsync((text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, cancellation)));
+        new(LoginAsync((text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, cancellation), cancellation));
 
     /// <summary>Opens a physical or logical replication connection; the caller disposes it.</summary>
     internal Task<T> OpenReplicationAsync<T>(CancellationToken cancellation) where T : ReplicationConnection, new() =>
@@ -121,9 +121,10 @@ public sealed class LocalServer : IAsyncDisposable
                 await connection.DisposeAsync();
                 throw;
             }
-        });
+        }, cancellation);
 
-    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt) => LibpqLogin.OpenAsync(ConnectionString, user.Options, attempt);
+    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) =>
+        HostLookup.LoginAsync(ConnectionString, user.Options, attempt, cancellation);
 
     // Npgsql has no public way to set the TLS options of a replication connection.
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_npgsqlConnection")]

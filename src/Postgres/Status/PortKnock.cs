@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Stalls;
 
@@ -21,7 +22,7 @@ public static class PortKnock
         try
         {
             if (address.Host.StartsWith('/')) return [new UnixDomainSocketEndPoint($"{address.Host}/.s.PGSQL.{address.Port}")];
-            return [.. (await Dns.GetHostAddressesAsync(address.Host, cancellation)).Select(found => new IPEndPoint(found, address.Port))];
+            return [.. (await HostLookup.AddressesAsync(address.Host, cancellation)).Select(found => new IPEndPoint(found, address.Port))];
         }
         catch (Exception error) when (error is SocketException or ArgumentException)
         {

@@ -11,8 +11,6 @@ namespace Patroni.Raft.Raft.Transport;
 internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity> identity, PeerContacts contacts, bool beginsWithHttp = false)
     : IConnectionFactory
 {
-    public PeerResolver Resolver { get; } = new(Dns.GetHostAddressesAsync);
-
     public async ValueTask<ConnectionContext> ConnectAsync(EndPoint endpoint, CancellationToken cancellation = default)
     {
         var (stream, local) = await DialAsync(endpoint, ConnectionPurpose.Consensus, cancellation);
@@ -30,7 +28,7 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
         try
         {
             await (peer is DnsEndPoint named
-                ? socket.ConnectAsync(await Resolver.ResolveAsync(named.Host, cancellation), named.Port, cancellation)
+                ? socket.ConnectAsync((await PeerResolver.Shared.ResolveAsync(named.Host, cancellation)).Addresses, named.Port, cancellation)
                 : socket.ConnectAsync(peer, cancellation));
             var local = socket.LocalEndPoint;
             stream = new NetworkStream(socket, ownsSocket: true);

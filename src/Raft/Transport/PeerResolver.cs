@@ -8,7 +8,7 @@ namespace Patroni.Raft.Raft.Transport;
 /// timeout. The last good addresses are therefore used whenever a lookup fails or is slow.
 /// </summary>
 /// <param name="lookUp">Asks the name servers.</param>
-internal sealed class PeerResolver(Func<string, Task<IPAddress[]>> lookUp)
+public sealed class PeerResolver(Func<string, Task<IPAddress[]>> lookUp)
 {
     /// <summary>How long a lookup is awaited when earlier addresses are known. A peer that has moved is found at once while the name servers work.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(50);
@@ -16,24 +16,27 @@ internal sealed class PeerResolver(Func<string, Task<IPAddress[]>> lookUp)
     private readonly Lock gate = new();
     private readonly Dictionary<string, (IPAddress[]? Known, Task<IPAddress[]> Lookup)> hosts = new(StringComparer.OrdinalIgnoreCase);
 
+    /// <summary>The cache of this process.</summary>
+    public static PeerResolver Shared { get; } = new(Dns.GetHostAddressesAsync);
+
     /// <summary>Looks up a peer that has no known address yet. Followers do not connect to each other until the leader is lost.</summary>
-    public void Prepare(EndPoint peer)
+    public void Prepare(string host)
     {
-        if (peer is not DnsEndPoint { Host: var host }) return;
+        if (Uri.CheckHostName(host) != UriHostNameType.Dns) return;
         lock (gate)
         {
             if (hosts.GetValueOrDefault(host).Known is null) _ = Begin(host);
         }
     }
 
-    /// <summary>The addresses of a host.</summary>
+    /// <summary>The addresses of a host, and whether they come from an earlier lookup.</summary>
     /// <exception cref="SocketException">The lookup failed, and no earlier one succeeded.</exception>
-    public async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation)
+    public async Task<(IPAddress[] Addresses, bool IsStale)> ResolveAsync(string host, CancellationToken cancellation)
     {
         (IPAddress[]? known, Task<IPAddress[]> lookup) = Begin(host);
-        if (known is null) return await lookup.WaitAsync(cancellation);
+        if (known is null) return (await lookup.WaitAsync(cancellation), false);
         await ((Task)lookup.WaitAsync(Patience, cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return lookup.IsCompletedSuccessfully ? await lookup : known;
+        return lookup.IsCompletedSuccessfully ? (await lookup, false) : (known, true);
     }
 
     private (IPAddress[]? Known, Task<IPAddress[]> Lookup) Begin(string host)

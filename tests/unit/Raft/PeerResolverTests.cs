@@ -16,19 +16,19 @@ public sealed class PeerResolverTests
     {
         var resolver = new PeerResolver(_ => answer.Task);
         answer.SetResult(First);
-        Assert.Equal(First, await resolver.ResolveAsync("peer", default));
+        Assert.Equal((First, false), await resolver.ResolveAsync("peer", default));
 
         var failed = new TaskCompletionSource<IPAddress[]>();
         failed.SetException(new SocketException((int)SocketError.TryAgain));
         answer = failed;
-        Assert.Equal(First, await resolver.ResolveAsync("peer", default));
+        Assert.Equal((First, true), await resolver.ResolveAsync("peer", default));
 
         answer = new();
-        Assert.Equal(First, await resolver.ResolveAsync("peer", default));
+        Assert.Equal((First, true), await resolver.ResolveAsync("peer", default));
 
         answer.SetResult(Second);
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
-        while (await resolver.ResolveAsync("peer", default) != Second) limit.Token.ThrowIfCancellationRequested();
+        while ((await resolver.ResolveAsync("peer", default)).Addresses != Second) limit.Token.ThrowIfCancellationRequested();
     }
 
     [Fact]
@@ -40,11 +40,11 @@ public sealed class PeerResolverTests
             Interlocked.Increment(ref lookups);
             return answer.Task;
         });
-        resolver.Prepare(new DnsEndPoint("peer", 7008));
+        resolver.Prepare("peer");
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => resolver.ResolveAsync("peer", new CancellationToken(canceled: true)));
-        Task<IPAddress[]> next = resolver.ResolveAsync("peer", default);
+        var next = resolver.ResolveAsync("peer", default);
         answer.SetResult(First);
-        Assert.Equal(First, await next);
+        Assert.Equal(First, (await next).Addresses);
         Assert.Equal(1, lookups);
     }
 }
