@@ -1,3 +1,5 @@
+using System.Text.Json.Nodes;
+
 namespace Patroni.Raft.Bench;
 
 /// <summary>What a cluster under test is formed with.</summary>
@@ -22,4 +24,10 @@ internal sealed record ClusterPlan(Timing Timing)
 
     /// <summary>Whether every host has a network of its own, from which it can be cut off.</summary>
     public bool IsApart { get; init; }
+
+    /// <summary>How often the REST API is asked while the cluster forms.</summary>
+    public TimeSpan PollInterval { get; init; } = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>Changes the configuration of a node just before it is written.</summary>
+    public Action<NodeAddress, JsonObject>? Adjust { get; init; }
 }

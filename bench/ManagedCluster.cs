@@ -44,11 +44,13 @@ internal abstract class ManagedCluster : IAsyncDisposable
 
     public bool IsSynchronous => Plan.SynchronousMode is not null;
 
+    public NodeNetwork Network => network ?? throw new InvalidOperationException("The hosts share one network.");
+
     protected Workplace Workplace { get; }
 
     protected ClusterPlan Plan { get; }
 
-    protected string Directory { get; }
+    public string Directory { get; }
 
     /// <summary>Several hosts, one of which takes writes: what an application would be given.</summary>
     public string ConnectionString => ConnectionStringOf([.. Nodes]);
@@ -61,10 +63,10 @@ internal abstract class ManagedCluster : IAsyncDisposable
         + "Timeout=1;Command Timeout=2;Cancellation Timeout=-1;Pooling=false;Host Recheck Seconds=0";
 
     /// <summary>Starts everything from nothing and returns at once; <see cref="WaitHealthyAsync"/> says when it is whole.</summary>
-    public void Start()
+    public void Start(NodeAddress? except = null)
     {
         StartStore();
-        foreach (var node in Nodes)
+        foreach (var node in Nodes.Where(node => node != except))
         {
             StartAgent(node);
         }
@@ -81,8 +83,20 @@ internal abstract class ManagedCluster : IAsyncDisposable
         agents[node.Name] = Processes.Start(Path.Combine(node.Directory, "agent.log"), environment, [.. Enter(node), .. AgentCommand(node)]);
     }
 
+    /// <summary>Stops all agents with SIGTERM, as a service manager does. A separate store keeps running.</summary>
+    public Task StopAgentsAsync()
+    {
+        foreach (var agent in agents.Values) ProcessControl.Signal(agent.Id, ProcessControl.SigTerm);
+        return Wait.UntilAsync("the agents to exit", () => agents.Values.All(agent => agent.HasExited));
+    }
+
     /// <summary>The crash of all hosts at once.</summary>
-    public void Crash() => Processes.KillAll(Mark, Directory);
+    public void Crash()
+    {
+        // No process may react to the end of another.
+        Processes.StopAll(Mark, Directory);
+        Processes.KillAll(Mark, Directory);
+    }
 
     /// <summary>The crash of a host: the agent and every process of its PostgreSQL get SIGKILL.</summary>
     public void CrashHost(NodeAddress node)
@@ -205,7 +219,7 @@ internal abstract class ManagedCluster : IAsyncDisposable
                 $"{string.Join(' ', command)} ended with {process.ExitCode}: {output}{await process.StandardError.ReadToEndAsync()}");
     }
 
-    private int NumberOf(NodeAddress node) => Nodes.ToList().IndexOf(node) + 1;
+    public int NumberOf(NodeAddress node) => Nodes.ToList().IndexOf(node) + 1;
 
     private async Task<T> WaitAsync<T>(string what, Func<Task<T?>> look, TimeSpan limit)
         where T : class
@@ -218,7 +232,7 @@ internal abstract class ManagedCluster : IAsyncDisposable
                 return found;
             }
 
-            await Task.Delay(20);
+            await Task.Delay(Plan.PollInterval);
         }
 
         var logs = Nodes.Select(n => $"--- {n.Name}\n{Shell.Tail(Path.Combine(n.Directory, "agent.log"), 8)}");

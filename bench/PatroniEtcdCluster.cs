@@ -38,6 +38,7 @@ internal sealed class PatroniEtcdCluster(Workplace workplace, ClusterPlan plan) 
     {
         var settings = Settings.Common(node, Plan, Workplace.PostgresBin);
         settings["etcd3"] = new JsonObject { ["hosts"] = string.Join(',', Store.Select(n => n.EtcdClient)) };
+        Plan.Adjust?.Invoke(node, settings);
         var file = Path.Combine(node.Directory, "patroni.yml");
         File.WriteAllText(file, settings.ToJsonString());
         return [Workplace.Patroni, file];

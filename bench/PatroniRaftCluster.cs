@@ -39,6 +39,7 @@ internal sealed class PatroniRaftCluster(Workplace workplace, ClusterPlan plan, 
             settings["raft"]!["password"] = "only-for-this-measurement-and-long-enough";
         }
 
+        Plan.Adjust?.Invoke(node, settings);
         var file = Path.Combine(node.Directory, "patroni.yml");
         File.WriteAllText(file, settings.ToJsonString());
         return [Workplace.PatroniRaft, "run", file];

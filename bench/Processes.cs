@@ -69,7 +69,7 @@ internal static class Processes
             Kill(leading);
         }
 
-        for (var round = 0; round < 100; round++)
+        for (var round = 0; round < 1000; round++)
         {
             var left = Find(mark, directory).Where(IsAlive).ToList();
             if (left.Count == 0)

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
+using Patroni.Raft.Bench.Faults;
 
 const string Usage = """
     Measures patroni-raft against Patroni with etcd on this machine and prints one markdown table. Start it with bench/run.
@@ -8,7 +9,10 @@ const string Usage = """
       --systems NAME[,NAME...]    what to measure: patroni (with etcd), etcd (alone), ours, http (ours over raft.transport: http);
                                   default: patroni,ours,http
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
-                                  synchronous, transport, footprint, sites, slots
+                                  synchronous, transport, footprint, sites, slots;
+                                  faults and probes run only when named, and print their own tables (docs/benchmarks.md)
+      --faults NAME[,NAME...]     only these rows of the fault matrix
+      --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5)
       --commit-seconds N          length of each commit measurement, all repetitions together (default 10)
       --idle-seconds N            length of the idle measurement (default 60)
@@ -32,6 +36,20 @@ for (var i = 0; i < args.Length; i += 2)
 int Number(string name, int otherwise) => values.TryGetValue(name, out var text) ? int.Parse(text, CultureInfo.InvariantCulture) : otherwise;
 
 var systems = values.GetValueOrDefault("systems", "patroni,ours,http").Split(',');
+var only = values.GetValueOrDefault("only")?.Split(',') ?? [];
+var faults = values.GetValueOrDefault("faults")?.Split(',');
+if (faults?.Except(Fault.All.Select(fault => fault.Name)).FirstOrDefault() is { } unknown)
+{
+    Console.Error.WriteLine($"There is no fault {unknown}. Choose from: {string.Join(", ", Fault.All.Select(fault => fault.Name))}.");
+    return 2;
+}
+
+if (Number("parallel", 1) < 1 || (faults is not null && !only.Contains("faults")))
+{
+    Console.Error.WriteLine("--parallel must be at least 1, and --faults needs --only faults.");
+    return 2;
+}
+
 var options = new BenchOptions(
     [.. systems.Select(name => name switch
     {
@@ -41,7 +59,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    values.TryGetValue("only", out var only) ? [.. Figures.Parse(only)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -63,6 +81,17 @@ var exitCode = 0;
 try
 {
     await new BenchRun(options, workplace, measurements).RunAsync(stop.Token);
+    if (only.Contains("probes"))
+    {
+        await ProbeCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token);
+    }
+
+    if (only.Contains("faults"))
+    {
+        var matrix = new FaultMatrix(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])],
+            [.. Fault.All.Where(fault => faults?.Contains(fault.Name) ?? true)]);
+        exitCode = await matrix.PrintAsync(Number("parallel", 5), stop.Token) ? 0 : 1;
+    }
 }
 catch (OperationCanceledException) when (stop.IsCancellationRequested)
 {
@@ -75,5 +104,5 @@ catch (Exception e) when (e is InvalidOperationException or TimeoutException or 
     exitCode = 1;
 }
 
-Console.WriteLine(Report.Write(measurements, workplace));
+if (options.Only is not []) Console.WriteLine(Report.Write(measurements, workplace));
 return exitCode;

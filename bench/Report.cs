@@ -51,8 +51,7 @@ internal static class Report
     public static string Write(Measurements measurements, Workplace workplace)
     {
         var text = new StringBuilder();
-        text.Append(CultureInfo.InvariantCulture, $"Measured {DateTime.UtcNow:yyyy-MM-dd} on {Machine()}. ");
-        text.Append(CultureInfo.InvariantCulture, $"{FirstLine(Path.Combine(workplace.PostgresBin, "postgres"), "--version")}; ");
+        text.Append(Heading(workplace)).Append("; ");
         text.AppendLine("one machine, all nodes on it. Outages are the longest gap between two acknowledged writes, median of the repetitions.");
         text.AppendLine();
         string[] theirs = [workplace.Patroni, workplace.Etcd];
@@ -76,6 +75,10 @@ internal static class Report
 
         return text.ToString();
     }
+
+    /// <summary>The date, the hardware and the version of PostgreSQL.</summary>
+    public static string Heading(Workplace workplace) =>
+        $"Measured {DateTime.UtcNow:yyyy-MM-dd} on {Machine()}. {Version(Path.Combine(workplace.PostgresBin, "postgres"))}";
 
     private static string Cell(Measurements measurements, SystemUnderTest system, Figure figure, string unit)
     {
@@ -101,7 +104,7 @@ internal static class Report
 
     private static string Short(double value) => value.ToString(value >= 100 ? "#,0" : value >= 10 ? "0.0" : "0.00", CultureInfo.InvariantCulture);
 
-    private static string Version(string program) => FirstLine(program, "--version").Replace(" Version:", "", StringComparison.Ordinal);
+    public static string Version(string program) => FirstLine(program, "--version").Replace(" Version:", "", StringComparison.Ordinal);
 
     private static string Machine()
     {

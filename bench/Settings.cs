@@ -44,6 +44,9 @@ internal sealed record NodeAddress(string Name, string Directory, int PostgresPo
 
     public string DataDirectory => Path.Combine(Directory, "data");
 
+    /// <summary>Exists after <see cref="Settings.CollectLog"/>.</summary>
+    public string PostgresLog => Path.Combine(Directory, "postgresql.log");
+
     /// <summary>Carried by every process of this "host", so that a crash of it kills them all.</summary>
     public string Mark => "PATRONI_RAFT_BENCH_NODE=" + Directory;
 }
@@ -91,6 +94,15 @@ internal static class Settings
             ["parameters"] = new JsonObject { ["unix_socket_directories"] = node.Directory, ["shared_buffers"] = "32MB" },
         },
     };
+
+    /// <summary>Separates PostgreSQL's log from the agent's.</summary>
+    public static void CollectLog(NodeAddress node, JsonObject settings)
+    {
+        var parameters = settings["postgresql"]!["parameters"]!;
+        parameters["logging_collector"] = "on";
+        parameters["log_directory"] = node.Directory;
+        parameters["log_filename"] = Path.GetFileName(node.PostgresLog);
+    }
 
     public static string Local(int port) => Address("127.0.0.1", port);
 
