@@ -200,7 +200,9 @@ internal abstract class ManagedCluster : IAsyncDisposable
     protected string[] Enter(NodeAddress node)
     {
         string[] network = this.network is null ? [] : ["nsenter", .. this.network.Inside(NumberOf(node))];
-        return [.. network, .. Processes.WithoutRights];
+        // Linux can share the processor by session (autogroup), and every PostgreSQL process has its own. In one session, all
+        // managers together would get the share of a single backend.
+        return ["setsid", .. network, .. Processes.WithoutRights];
     }
 
     /// <summary>Runs the command that lists the members and returns what it printed.</summary>
