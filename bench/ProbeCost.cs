@@ -28,7 +28,7 @@ internal static class ProbeCost
         Console.WriteLine("| | without probes | with probes | added |\n|---|---|---|---|");
         foreach (var ((title, before), (_, after)) in results[0].Zip(results[1]))
         {
-            Console.WriteLine($"| {title} | {before:0.##} | {after:0.##} | {after - before:0.##} |");
+            Console.WriteLine($"| {title} | {before:0.##} | {after:0.##} | {after - before:0.##;-0.##;0} |");
         }
 
         Console.WriteLine();

@@ -104,8 +104,8 @@ internal static class StallFaults
     {
         await trial.Standby.SqlAsync("SELECT pg_wal_replay_pause()");
         trial.Begin();
-        await trial.Primary.UntilAsync(
-            "EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query_start < now() - interval '1 s')");
+        Trial.Require(await trial.Primary.SqlAsync("SHOW synchronous_commit") is "remote_apply", "remote_apply");
+        await trial.Standby.UntilAsync("pg_is_wal_replay_paused() AND pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn()");
     }
 
     private static async Task CutStandbyLeaderAsync(Trial trial)
