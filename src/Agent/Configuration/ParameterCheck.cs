@@ -27,14 +27,13 @@ public static class ParameterCheck
     public static async Task<string?> WhyRefusedAsync(NodeConfiguration node, string configJson, ClusterState before, CancellationToken cancellation)
     {
         if (node.Postgresql is null || !IsNeeded(configJson, before) || DynamicConfiguration.Parse(configJson).Configuration is not { } after) return null;
-        // Without this node's own values, which may hide them: other nodes have none.
         var settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         var then = Of(before.Settings.Postgresql);
         List<string> sentences = [];
         foreach (var (part, now) in Of(after.Postgresql))
         {
             var former = then.GetValueOrDefault(part) ?? then[InEveryRole];
-            var refused = await NewlyRefusedAsync(settings, now, settings, former, cancellation);
+            var refused = await NewlyRefusedAsync(settings, OnNode(settings, part, now), settings, OnNode(settings, part, former), cancellation);
             sentences.AddRange(refused.Select(r => $"{PathOf(after.Postgresql.Document, r.Name, part).Path}: {r.Reason}"));
         }
 
@@ -75,7 +74,8 @@ public static class ParameterCheck
     {
         if (node.Postgresql is null || DynamicConfiguration.Parse(node.Bootstrap.DynamicJson).Configuration is not { } first) return [];
         var settings = AgentSettings.ForPostgres(node, first);
-        var ofCluster = Refused(Of(first.Postgresql));
+        var own = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
+        var ofCluster = Refused(Of(first.Postgresql).ToDictionary(static set => set.Key, set => OnNode(own, set.Key, set.Value)));
         var ofNode = Refused(Of(settings)).Where(r => !ofCluster.Contains(r));
         return Problems(
         [
@@ -136,6 +136,19 @@ public static class ParameterCheck
     /// </summary>
     public static IReadOnlyList<ConfigurationProblem> OfStart(NodeConfiguration node) =>
         node.Postgresql is { } local && DataDirectory.HasCluster(local.DataDirectory) ? [] : OfFile(node);
+
+    /// <summary>
+    /// The cluster's parameters with the locations that this node's file sets. Its other values must not hide the cluster's,
+    /// which nodes without such values will get.
+    /// </summary>
+    private static ImmutableSortedDictionary<string, string> OnNode(
+        PostgresSettings own, string part, ImmutableSortedDictionary<string, string> cluster)
+    {
+        var sets = Of(own);
+        return cluster.SetItems((sets.GetValueOrDefault(part) ?? sets[InEveryRole]).Where(static one => one.Key.ToLowerInvariant()
+            is "dynamic_library_path" or "log_directory" or "ssl_cert_file" or "ssl_key_file" or "ssl_ca_file" or "ssl_crl_file" or "ssl_crl_dir"
+            or "ssl_dh_params_file" or "ssl_passphrase_command"));
+    }
 
     private static async Task<IReadOnlyList<RefusedParameter>> NewlyRefusedAsync(PostgresSettings settings, ImmutableSortedDictionary<string, string> now,
         PostgresSettings formerSettings, ImmutableSortedDictionary<string, string> then, CancellationToken cancellation)

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
@@ -77,10 +78,29 @@ public static class HbaLockout
     {
         PostgresAddress local = LocalServer.LocalAddress(settings);
         bool socket = local.Host.StartsWith('/');
-        // A connection to an address of this machine comes from that address.
-        IPAddress? from = !socket && IPAddress.TryParse(local.Host, out IPAddress? known) ? known : null;
+        IPAddress? from = !socket && IPAddress.TryParse(local.Host, out IPAddress? known) ? SourceFor(known) : null;
         return new(settings.Superuser.Username, settings.Database, socket, from,
             settings.Superuser.Options.GetValueOrDefault("sslmode") != "disable" && SpeaksTls(settings) != false);
+    }
+
+    /// <summary>
+    /// The address from which a connection to a local address comes. For 127.0.1.1 or a secondary address, that is the
+    /// primary address of the interface. Connecting a datagram socket sends nothing.
+    /// </summary>
+    private static IPAddress SourceFor(IPAddress local)
+    {
+        try
+        {
+            using Socket target = new(local.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            using Socket source = new(local.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            target.Bind(new IPEndPoint(local, 0));
+            source.Connect(target.LocalEndPoint!);
+            return ((IPEndPoint)source.LocalEndPoint!).Address;
+        }
+        catch (SocketException)
+        {
+            return local;
+        }
     }
 
     /// <summary>Whether nothing checks tokens, as the server's files say in the order in which they win: then a line for them makes its file void.</summary>

@@ -66,7 +66,7 @@ internal static class HbaOptions
         bool isTaken = name == "clientname" ? value is "CN" or "DN"
             : value == "verify-full" || (value == "verify-ca" && method != "cert")
                 // Version 14 removed the older words.
-                || (majorVersion < 14 && value is "0" or "1" or "no-verify");
+                || (majorVersion < 14 && value is "0" or "1" or "no-verify" or "verify-ca");
         return isTaken ? null : $"'{name}' has no value '{value}'{(method == "cert" ? " with 'cert'" : "")}";
     }
 }

@@ -44,7 +44,7 @@ public sealed class HbaRules
     public static HbaRules Parse(IEnumerable<string> text, int majorVersion = 0)
     {
         var lines = ImmutableArray.CreateBuilder<Line>();
-        foreach ((string whole, List<ImmutableArray<Token>> fields) in Split(text))
+        foreach ((string whole, List<ImmutableArray<Token>> fields) in Split(text, majorVersion))
         {
             (Line? line, string? wrong) = Read(whole, fields, majorVersion);
             if (line is null) return new([], $"PostgreSQL cannot read the line '{whole}': {wrong}");
@@ -54,14 +54,14 @@ public sealed class HbaRules
     }
 
     /// <summary>The lines that hold anything, with their fields.</summary>
-    internal static IEnumerable<(string Text, List<ImmutableArray<Token>> Fields)> Split(IEnumerable<string> text)
+    internal static IEnumerable<(string Text, List<ImmutableArray<Token>> Fields)> Split(IEnumerable<string> text, int majorVersion = 0)
     {
         string continued = "";
-        foreach (string row in text.SelectMany(static entry => entry.Split('\n')))
+        foreach (string row in text.SelectMany(static entry => entry.Split('\n')).Append(""))
         {
             string whole = continued + row.TrimEnd('\r');
             continued = "";
-            if (whole.EndsWith('\\'))
+            if (majorVersion is 0 or >= 14 && row.TrimEnd('\r').EndsWith('\\'))
             {
                 continued = whole[..^1];
                 continue;
@@ -119,21 +119,22 @@ public sealed class HbaRules
         {
             char c = line[at];
             if (c == '#') break;
-            if (char.IsWhiteSpace(c) || c == ',')
+            if (c is ' ' or '\t' or '\r' or ',')
             {
-                comma |= c == ',';
                 at++;
                 continue;
             }
             if (values.Count > 0 && !comma) Close();
-            comma = false;
             (string text, bool quoted) = ("", line[at] == '"');
             bool inside = false;
-            for (; at < line.Length && (inside || !(char.IsWhiteSpace(line[at]) || line[at] is ',' or '#')); at++)
+            for (; at < line.Length && (inside || line[at] is not (' ' or '\t' or '\r' or ',' or '#')); at++)
             {
-                if (line[at] == '"') inside = !inside;
+                if (inside && line.AsSpan(at).StartsWith("\"\"")) text += line[at++];
+                else if (line[at] == '"') inside = !inside;
                 else text += line[at];
             }
+            // Only a comma directly after a value continues the list.
+            comma = at < line.Length && line[at] == ',';
             values.Add(new(text, quoted));
         }
         if (values.Count > 0) Close();
@@ -152,6 +153,9 @@ public sealed class HbaRules
         // What is included may say anything.
         if (type is "include" or "include_if_exists" or "include_dir")
             return majorVersion is > 0 and < 16 ? (null, $"'{type}' came with version 16") : (new(text, type, [], [], null, "include"), null);
+        // PostgreSQL expands @file in every field, not only in the lists of databases and users.
+        if (fields.Where(static (_, index) => index is not (1 or 2)).Any(static field => field.Any(static token => token.Begins('@'))))
+            return (new(text, type, [], [], null, "include"), null);
         if (!Types.Contains(type)) return (null, $"'{type}' is no connection type");
         int next = 3;
         HbaAddress? address = null;
@@ -183,6 +187,8 @@ public sealed class HbaRules
     internal sealed record Token(string Text, bool IsQuoted)
     {
         internal bool Is(string keyword) => !IsQuoted && Text == keyword;
+        // Quotes do not make a regular expression a name.
+        internal bool IsPattern => Text.StartsWith('/');
         internal bool Begins(char mark) => !IsQuoted && Text.Length > 1 && Text[0] == mark;
     }
 
@@ -209,13 +215,13 @@ public sealed class HbaRules
             if (login.Database is not { } database) return token.Is("replication") ? Match.Yes : Match.No;
             if (token.Is("all")) return Match.Yes;
             if (token.Is("sameuser")) return database == login.User ? Match.Yes : Match.No;
-            if (token.Is("samerole") || token.Is("samegroup") || token.Begins('/')) return Match.Maybe;
+            if (token.Is("samerole") || token.Is("samegroup") || token.IsPattern) return Match.Maybe;
             return !token.Is("replication") && token.Text == database ? Match.Yes : Match.No;
         }
 
         private static Match User(Token token, HbaLogin login) =>
             token.Is("all") ? Match.Yes
-            : token.Begins('@') || token.Begins('/') || token.Begins('+') ? Match.Maybe
+            : token.Begins('@') || token.IsPattern || token.Begins('+') ? Match.Maybe
             : token.Text == login.User ? Match.Yes : Match.No;
 
         private static Match Where(HbaAddress address, HbaLogin login) =>
@@ -242,7 +248,8 @@ public sealed class HbaRules
             if (token.Is("samehost") || token.Is("samenet")) return (new(null, [], false, false), null);
             string[] parts = token.Text.Split('/');
             // A zone is of this machine; what looks like no number is a name.
-            if (parts[0].Contains('%') || !IPAddress.TryParse(parts[0], out IPAddress? network) || !LooksNumeric(parts[0]))
+            if (parts[0].Contains('%')) return (new(null, [], false, parts.Length == 1 && IPAddress.TryParse(following, out _)), null);
+            if (parts[0].StartsWith('[') || !IPAddress.TryParse(parts[0], out IPAddress? network))
                 return parts.Length == 1 ? (new(null, [], false, false), null) : (null, $"'{token.Text}' is a host name with a mask");
             int length = network.GetAddressBytes().Length;
             if (parts.Length > 1)
@@ -263,8 +270,6 @@ public sealed class HbaRules
                 if (((left[i] ^ right[i]) & mask[i]) != 0) return false;
             return true;
         }
-
-        private static bool LooksNumeric(string text) => text.Contains(':') || text.Count(static c => c == '.') == 3;
 
         private static byte[] MaskOf(int bits, int length)
         {

@@ -72,7 +72,7 @@ internal static partial class PreloadLibraries
         string[] names = [.. Name().Matches(list).Select(static name => name.Value.Trim()).Where(static name => name.Length > 0)];
         string[] directories =
             [.. (rule.Directory ?? searched ?? "$libdir").Split(':', StringSplitOptions.RemoveEmptyEntries).Select(directory => Expand(directory, own))];
-        string[] missing = [.. names.Where(name => !IsInstalled(name.Trim('"'), directories, own))];
+        string[] missing = [.. names.Where(name => !IsInstalled(Unquote(name), directories, own))];
         if (missing.Length == 0) return null;
         IEnumerable<string> installed = directories.Where(Directory.Exists).SelectMany(static directory => Directory.EnumerateFiles(directory, "*.so"))
             .Select(static file => Path.GetFileNameWithoutExtension(file));
@@ -87,6 +87,8 @@ internal static partial class PreloadLibraries
 
     [GeneratedRegex("""\s*"(?:[^"]|"")*"|[^,]+""")]
     private static partial Regex Name();
+
+    private static string Unquote(string name) => (name is ['"', .. var inner, '"'] ? inner.Replace("\"\"", "\"") : name).TrimEnd('/');
 
     private static bool IsInstalled(string name, string[] directories, string own)
     {

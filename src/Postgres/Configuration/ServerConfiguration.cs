@@ -248,6 +248,6 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
 
     private static string UpstreamLines(string text) => string.Concat(text.Split('\n').Where(line => line.StartsWith("primary_", StringComparison.Ordinal)));
 
-    [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_$]*(\.[A-Za-z_][A-Za-z0-9_$]*)?$")]
+    [GeneratedRegex(@"^[A-Za-z_\P{IsBasicLatin}][\w$\P{IsBasicLatin}]*(\.[A-Za-z_\P{IsBasicLatin}][\w$\P{IsBasicLatin}]*)?$")]
     internal static partial Regex ParameterName();
 }

@@ -23,6 +23,7 @@ public sealed class HbaRulesTests
     [InlineData("host sameuser +dba localhost gss")]
     [InlineData("host all @admins 127.0.0.1/32 md5")]
     [InlineData("host all /^post 127.0.0.1/32 md5")]
+    [InlineData("host all \"/^pos{1,2}t\" 127.1/32 md5 \\")]
     [InlineData("include pg_hba_local.conf")]
     [InlineData("hostssl all all all scram-sha-256 clientcert=verify-ca clientname=DN")]
     [InlineData("hostssl all all all md5 clientcert=1")]
@@ -51,7 +52,6 @@ public sealed class HbaRulesTests
     [InlineData("host all all all md5 map=x", "'map' does not work with 'md5'")]
     [InlineData("host all all all md5 clientcert=verify-ca", "only with 'hostssl'")]
     [InlineData("hostssl all all all md5 clientcert=yes", "no value 'yes'")]
-    [InlineData("hostssl all all all cert clientcert=verify-ca", "no value 'verify-ca' with 'cert'")]
     [InlineData("host all all all ldap", "'ldap' needs")]
     [InlineData("host all all all ldap ldapprefix=x ldapbasedn=y", "'ldapbasedn' does not go together")]
     [InlineData("host all all all radius radiusservers=a", "needs 'radiussecrets'")]
@@ -77,6 +77,8 @@ public sealed class HbaRulesTests
     {
         Assert.Null(HbaRules.Parse(["include x"], 16).Problem);
         Assert.NotNull(HbaRules.Parse(["include x"], 15).Problem);
+        Assert.Null(HbaRules.Parse(["hostssl all all all cert clientcert=verify-ca"], 13).Problem);
+        Assert.NotNull(HbaRules.Parse(["hostssl all all all cert clientcert=verify-ca"], 14).Problem);
         Assert.Null(HbaRules.Parse(["hostssl all all all md5 clientcert=1"], 13).Problem);
         Assert.NotNull(HbaRules.Parse(["hostssl all all all md5 clientcert=1"], 14).Problem);
         Assert.NotNull(HbaRules.Parse(["hostssl all all all md5 clientname=DN"], 13).Problem);
