@@ -35,6 +35,9 @@ public sealed class DiskProbe : IDisposable
     /// <summary>The directory with the links to tablespaces, whose disks are probed for hangs only; null for none.</summary>
     public Func<string>? Tablespaces { get; init; }
 
+    /// <summary>The size of a WAL segment, if the first directory is pg_wal; 0 while it is not known.</summary>
+    public Func<long>? SegmentBytes { get; init; }
+
     /// <summary>The latest probe, under way or ended.</summary>
     public DiskProbeResult Latest => latest;
 
@@ -53,7 +56,8 @@ public sealed class DiskProbe : IDisposable
             latest = new(BootClock.NowMs, null, -1, "");
             try
             {
-                (long free, string error) = Probe(where);
+                (long free, string error) = Probe(where, out long? first);
+                if (first is { } wal && SegmentBytes is not null) latest = latest with { WalFreeBytes = wal, SegmentBytes = SegmentBytes() };
                 if (Tablespaces?.Invoke() is { } links) ProbeTablespaces(links);
                 latest = latest with { EndedMs = BootClock.NowMs, FreeBytes = free, Error = error };
             }
@@ -69,8 +73,9 @@ public sealed class DiskProbe : IDisposable
         }
     }
 
-    private static (long Free, string Error) Probe(IReadOnlyList<string> where)
+    private static (long Free, string Error) Probe(IReadOnlyList<string> where, out long? firstFree)
     {
+        firstFree = null;
         long free = -1;
         foreach (string directory in where)
         {
@@ -78,6 +83,7 @@ public sealed class DiskProbe : IDisposable
             {
                 // Before the write: one that fails for want of space is a full disk, not a broken one.
                 long here = new DriveInfo(directory).AvailableFreeSpace;
+                firstFree ??= here;
                 free = free < 0 ? here : Math.Min(free, here);
                 using FileStream file = new(Path.Combine(directory, FileName), Options);
                 file.Write(Content);

@@ -63,7 +63,11 @@ internal sealed class NodeParts : IAsyncDisposable
         Poolers = new(files, voter.Cluster, Instance, wake, voter.Ending, loggers.CreateLogger<PoolerKeeper>());
         Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());
         Configuration = new(voter, Instance, Log);
-        DataProbe = new(ProbedDirectories, wake) { Tablespaces = () => Path.Combine(Instance.Settings.DataDir, "pg_tblspc") };
+        DataProbe = new(ProbedDirectories, wake)
+        {
+            Tablespaces = () => Path.Combine(Instance.Settings.DataDir, "pg_tblspc"),
+            SegmentBytes = () => Looks?.Latest?.Control?.WalSegmentSizeBytes ?? 0,
+        };
     }
 
     /// <summary>The log of the HA loop, under one name whichever part speaks.</summary>

@@ -169,7 +169,7 @@ public sealed partial class RestoredCopy
     private ImmutableArray<string> Options(RestoreNote note, ControlData control)
     {
         string configuration = Path.Combine(note.Sockets, "postgresql.conf"), hba = Path.Combine(note.Sockets, "pg_hba.conf");
-        DurableFile.Write(configuration, "");
+        DurableFile.Write(configuration, RestoreParameters.Render(settings, control));
         DurableFile.Write(hba, "local all all trust\n");
         var limits = EnforcedParameters.ForStart(settings, LaunchMode.Standby, control.Limits);
         List<KeyValuePair<string, string>> options =
@@ -180,7 +180,7 @@ public sealed partial class RestoredCopy
             // Nobody but people sees it, and the archive is that of the cluster.
             new("archive_mode", "off"), new("restore_command", RestoreCommand.Recording(note.RestoreCommand, RequestsFile)),
             new("recovery_target_timeline", note.Timeline.IsKnown ? note.Timeline.ToString() : "latest"),
-            .. new[] { "max_connections", "max_worker_processes", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction" }.Select(
+            .. new[] { "max_connections", "max_wal_senders", "max_prepared_transactions", "max_locks_per_transaction" }.Select(
                 name => new KeyValuePair<string, string>(name, limits[name])),
         ];
         if (note.Target.Parameter.Length > 0) options.Add(new(note.Target.Parameter, note.Target.Value));

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Net.Sockets;
 using Npgsql;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
@@ -79,7 +80,8 @@ public sealed partial class RestoredCopy
     private DriveInfo[] Disks() =>
         [.. TablespacesOf(inUse).Select(static space => space.Place).Prepend(inUse).Select(static place => new DriveInfo(Path.GetDirectoryName(place)!))];
 
-    private static bool IsAnyFull(DriveInfo[] disks) => disks.Any(static disk => disk.AvailableFreeSpace < RestoreRules.ReservedBytes);
+    private bool IsAnyFull(DriveInfo[] disks) =>
+        disks.Min(static disk => disk.AvailableFreeSpace) < Math.Max(RestoreRules.ReservedBytes, 2 * ParameterTranslation.SegmentBytesOf(inUse));
 
     private async Task<string?> PrepareTablespacesAsync(CancellationToken cancellation)
     {

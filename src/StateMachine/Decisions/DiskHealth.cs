@@ -23,12 +23,19 @@ public sealed record DiskProbeResult(long BeganMs, long? EndedMs, long FreeBytes
     /// <summary>Before the first.</summary>
     public static DiskProbeResult None { get; } = new(0, 0, -1, "");
 
+    /// <summary>The size of a WAL segment; 0 if it is not known or the disk holds no WAL.</summary>
+    public long SegmentBytes { get; init; }
+
+    /// <summary>Space left for WAL, which can be on a disk of its own. It counts only with <see cref="SegmentBytes"/>.</summary>
+    public long WalFreeBytes { get; init; }
+
     /// <summary>Whether it takes so long that it must be watched closely.</summary>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     public bool IsLate(long nowMs) => EndedMs is null && nowMs - BeganMs >= 2 * DiskHealth.SecondLookMs;
 
     /// <summary>Whether it ended soon and well, with room to spare: nothing follows from it that could not wait for the next turn.</summary>
-    public bool IsPlain => EndedMs - BeganMs < DiskHealth.SecondLookMs && Error.Length == 0 && FreeBytes >= 2 * DiskHealth.DataBytes;
+    public bool IsPlain =>
+        EndedMs - BeganMs < DiskHealth.SecondLookMs && Error.Length == 0 && FreeBytes >= 2 * DiskHealth.DataBytes && WalFreeBytes >= 2 * SegmentBytes;
 }
 
 /// <summary>
@@ -93,9 +100,10 @@ public sealed record DiskHealth
         // A write that ended after all is no better than a hung one while every one of them takes so long.
         if (ended - probe.BeganMs >= hungAfterMs) return counted with { Failures = Failures + 1, Successes = 0 };
         bool isFull = probe.FreeBytes >= 0 && probe.FreeBytes < NeededBytes;
-        if (probe.Error.Length > 0 || isFull) return counted.Failed(isFull, probe.Error);
+        if (probe.Error.Length > 0 || isFull) return counted.Failed(isFull, probe.Error, NeededBytes);
+        if (probe.WalFreeBytes < probe.SegmentBytes) return counted.Failed(true, "", probe.SegmentBytes);
         if (State == DiskState.Healthy) return counted with { Failures = 0 };
-        bool roomy = probe.FreeBytes < 0 || probe.FreeBytes >= 2 * NeededBytes;
+        bool roomy = (probe.FreeBytes < 0 || probe.FreeBytes >= 2 * NeededBytes) && probe.WalFreeBytes >= 2 * probe.SegmentBytes;
         int successes = roomy ? Successes + 1 : 0;
         return successes >= SuccessesToHealth
             ? counted with { State = DiskState.Healthy, Reason = "", Failures = 0, Successes = 0 }
@@ -116,12 +124,12 @@ public sealed record DiskHealth
         };
     }
 
-    private DiskHealth Failed(bool isFull, string error)
+    private DiskHealth Failed(bool isFull, string error, long neededBytes)
     {
         DiskHealth failed = this with { Failures = Failures + 1, Successes = 0 };
         if (failed.Failures < FailuresToTrouble) return failed;
         return isFull
-            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: less than {NeededBytes / (1024 * 1024)} MiB are left" }
+            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: less than {neededBytes / (1024 * 1024)} MiB are left" }
             : failed with { State = DiskState.Failing, Reason = $"the disk of the {Name} fails: {error}" };
     }
 }

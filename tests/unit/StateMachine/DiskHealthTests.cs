@@ -106,4 +106,19 @@ public sealed class DiskHealthTests
     [InlineData(10_000, 5_000)]
     [InlineData(30_000, 15_000)]
     public void A_write_may_take_half_of_ttl(long ttlMs, long expectedMs) => Assert.Equal(expectedMs, DiskHealth.HungAfterMs(ttlMs));
+
+    [Fact]
+    public void The_WAL_disk_is_full_without_room_for_one_segment_and_healthy_with_room_for_two()
+    {
+        DiskHealth disk = DiskView.Healthy.Data;
+        long now = 0;
+        Assert.Equal([DiskState.Healthy, DiskState.Full, DiskState.Full, DiskState.Healthy], new[] { After(64), After(63), After(127), After(128) });
+
+        DiskState After(long walFreeMb)
+        {
+            for (int i = 0; i < DiskHealth.SuccessesToHealth; i++)
+                disk = disk.Observe(new(++now, now, 40 << 20, "") { SegmentBytes = 64 << 20, WalFreeBytes = walFreeMb << 20 }, now, 5_000);
+            return disk.State;
+        }
+    }
 }
