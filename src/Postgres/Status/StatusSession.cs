@@ -79,6 +79,11 @@ internal sealed class StatusSession : IAsyncDisposable
         await reader.NextResultAsync(cancellation);
         PrimaryActivity? activity = await reader.ReadAsync(cancellation) ? ActivityQuery.Read(reader, main.FlushLsn) : null;
         await reader.CloseAsync();
+        if (pending.Any(static setting => setting.NewValue is null))
+        {
+            ImmutableArray<string> withdrawn = await ReadTextsAsync(Withdrawn, cancellation);
+            pending.RemoveAll(setting => setting.NewValue is null && withdrawn.Contains(setting.Name));
+        }
         return main with
         {
             Activity = activity,
@@ -244,6 +249,14 @@ internal sealed class StatusSession : IAsyncDisposable
           CASE WHEN source IN ('default', 'override') THEN boot_val END
         FROM pg_catalog.pg_settings
         WHERE (pending_restart AND name <> 'recovery_target_timeline') OR name IN ({string.Join(", ", EnforcedParameters.Configured(settings).Keys.Select(name => $"'{name}'"))})
+        """;
+
+    // PostgreSQL never clears pending_restart for a parameter that no file sets any more. A restart would change such a
+    // parameter only if its present value came from a file and is not the default.
+    private static readonly string Withdrawn = $"""
+        SELECT {CatalogNames.Bytes("s.name")} FROM pg_catalog.pg_settings s
+        WHERE s.pending_restart AND (s.source <> 'configuration file' OR s.setting = s.boot_val)
+          AND NOT EXISTS (SELECT FROM pg_catalog.pg_file_settings f WHERE pg_catalog.lower(f.name) = pg_catalog.lower(s.name))
         """;
 
     private InstanceStatus ReadMain(NpgsqlDataReader reader)
