@@ -74,7 +74,8 @@ internal static class HealthRules
 
     private static bool IsReady(StatusView view, long nowMs, in HealthQuery query)
     {
-        if (view.Snapshot.HoldsLease(nowMs)) return true;
+        // Patroni asks only for the leader key. A PodDisruptionBudget would then count a stopped primary as available.
+        if (view.Snapshot.HoldsLease(nowMs)) return view.Snapshot.Report.State == PostgresState.Running;
         if (!view.IsRunning || view.ReplicationState != "streaming" || view.IsSetAside || view.Snapshot.IsRemoved) return false;
         long limit = query.LagBytes ?? view.State.Settings.MaximumLagOnFailover;
         return Lag(view, query.ModeWrite ? view.Received : view.Replayed) <= limit;

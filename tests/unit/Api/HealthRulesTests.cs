@@ -68,6 +68,12 @@ public sealed class HealthRulesTests
         Assert.Equal(expected, Passes("/readiness", Snapshot(0), now));
     }
 
+    [Theory]
+    [InlineData(PostgresState.Stopped)]
+    [InlineData(PostgresState.Starting)]
+    public void Lease_holder_is_not_ready_while_PostgreSQL_does_not_run(PostgresState state) =>
+        Assert.False(Passes("/readiness", Change(0, report => report with { State = state })));
+
     [Fact]
     public void A_primary_beside_which_another_may_lead_is_offered_only_while_it_can_acknowledge_commits()
     {
