@@ -62,6 +62,10 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.FormerLeaseIgnored => view with { FormerLeaseAtMs = long.MinValue / 2 },
             Mutation.SynchronousSetNotHeld when view.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
                 view with { Stall = StallTracker.None },
+            Mutation.StuckSenderIgnored when view.Stall.Cause == StallCause.SenderStuck => view with { Stall = StallTracker.None },
+            Mutation.HungStandbyLeaderKept => view with { Stall = StallTracker.None },
+            Mutation.CutOffStandbyLeaderKept => view with { RemoteOutage = null },
+            Mutation.NoReadOnlyRestart => view with { UnrenewedSinceMs = null },
             Mutation.UnguardedLeads => view with { GuardMissingSinceMs = null },
             Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>
                 view with { State = State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Pledges = null }) } },

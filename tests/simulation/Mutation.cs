@@ -168,4 +168,12 @@ internal enum Mutation
     SynchronousSetNotHeld,
     /// <summary>A primary that its standbys cannot reach is replaced although it commits for clients.</summary>
     ServedClientsIgnored,
+    /// <summary>A stopped WAL sender is no stall.</summary>
+    StuckSenderIgnored,
+    /// <summary>A primary that was fenced for lack of a quorum stays down.</summary>
+    NoReadOnlyRestart,
+    /// <summary>A standby leader keeps its lease although only the other members reach the remote primary.</summary>
+    CutOffStandbyLeaderKept,
+    /// <summary>A standby leader keeps its lease although its PostgreSQL hangs.</summary>
+    HungStandbyLeaderKept,
 }

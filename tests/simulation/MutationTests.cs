@@ -82,6 +82,10 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.PortNotProbed, Plot.Stalls, ["live"]),
         (Mutation.SynchronousSetNotHeld, Plot.Stalls, ["live"]),
         (Mutation.ServedClientsIgnored, Plot.Stalls, ["calm"]),
+        (Mutation.StuckSenderIgnored, Plot.Stalls, ["live"]),
+        (Mutation.NoReadOnlyRestart, Plot.Stalls, ["live"]),
+        (Mutation.CutOffStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
+        (Mutation.HungStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
     ];
 
     private static readonly int Seeds =

@@ -413,7 +413,8 @@ internal sealed class PgModel(World world, SimHost host)
     {
         if (State == Processes.None) return;
         // These faults are in the processes, and end with them.
-        if (Stall is StallFault.AllStopped or StallFault.PostmasterStopped or StallFault.SmartShutdown or StallFault.WalStuck) Stall = StallFault.None;
+        if (Stall is StallFault.AllStopped or StallFault.PostmasterStopped or StallFault.SmartShutdown or StallFault.WalStuck or StallFault.SendersStopped)
+            Stall = StallFault.None;
         IsLeftAlone = false;
         WasWritable = false;
         IsStreaming = false;
@@ -465,6 +466,7 @@ internal sealed class PgModel(World world, SimHost host)
                         // A commit that waits for a standby has not completed.
                         CompletedXid = world.Breaks(Mutation.ServedClientsIgnored) ? 0
                             : Sync.Names.Count > 0 ? world.Commits.Acknowledged?.Length ?? 0 : Wal.Length,
+                        WaitingXid = Sync.Names.Count > 0 && world.Commits.Acknowledged is { } done && done.Length < Wal.Length ? done.Length + 1 : 0,
                         Run = Life,
                     },
                 },
@@ -482,7 +484,7 @@ internal sealed class PgModel(World world, SimHost host)
             .Select(
                 node => new ConnectedStandby(node.Name.Value, true, node.Pg.Wal.End.As<WriteEnd>(),
                     (world.Breaks(Mutation.SyncAddBeforeFlush) ? new(ulong.MaxValue) : node.Pg.Wal.End).As<FlushEnd>(),
-                    node.Pg.Wal.End.As<ReplayEnd>()) { SentLsn = Wal.End })];
+                    node.Pg.Wal.End.As<ReplayEnd>()) { SentLsn = Stall == StallFault.SendersStopped ? node.Pg.Wal.End : Wal.End })];
 
     /// <summary>Whether a standby confirms to this server what it has.</summary>
     public bool Serves(SimNode standby) => IsConnected(standby) && !standby.Pg.IsHung;

@@ -66,4 +66,6 @@ internal enum Plot
     BestCopy,
     /// <summary>A primary runs and does not serve, and the fault stays in place. Other acts are loads that must cause no failover.</summary>
     Stalls,
+    /// <summary>A standby leader hangs, or it alone is cut off from the remote primary, and the fault stays in place.</summary>
+    StandbyStalls,
 }

@@ -21,12 +21,12 @@ internal sealed class RemoteLook(World world, SimNode node)
         int life = node.Life;
         Epoch epoch = node.State.Lease?.Epoch ?? default;
         // As the agent: who finds nobody waits before it asks again.
-        world.After(world.Rng.Between(5, 400) + (world.Remote!.IsCut ? 2000 : 0), () => node.WhenAwake(() =>
+        world.After(world.Rng.Between(5, 400) + (world.Remote!.IsCutFrom(node) ? 2000 : 0), () => node.WhenAwake(() =>
         {
             isUnderWay = false;
             if (!node.AgentUp || node.Life != life) return;
             RemoteSite remote = world.Remote!;
-            Sight = remote.IsCut
+            Sight = remote.IsCutFrom(node)
                 ? null
                 : new(remote.SystemIdentifier, remote.Wal.Timeline, remote.Wal.End, remote.Wal.Branch.History, remote.IsWritable, epoch, node.LocalMs);
             node.Wake();

@@ -30,6 +30,8 @@ internal sealed class RemoteSite
 
     public bool IsCut { get; set; }
 
+    public bool IsCutFrom(SimHost node) => IsCut || node.Pg.Stall == StallFault.RemoteBlocked;
+
     /// <summary>Where everything that the simulated cluster acknowledged ends, since it was demoted.</summary>
     public Wal? TheirEnd { get; set; }
 
@@ -65,7 +67,7 @@ internal sealed class RemoteSite
     /// <summary>Serves a standby leader; whether it does.</summary>
     public bool Serve(SimHost standby, long atMost)
     {
-        if (IsCut || standby.Pg.SystemIdentifier != SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(Wal)) return false;
+        if (IsCutFrom(standby) || standby.Pg.SystemIdentifier != SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(Wal)) return false;
         standby.Pg.Receive(Wal, atMost);
         return true;
     }

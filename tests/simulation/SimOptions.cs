@@ -168,16 +168,17 @@ internal sealed record SimOptions
                 Synchronous = rng.Chance(0.6),
                 ChaosMs = rng.Between(60_000, 120_000),
             },
-            Plot.Stalls => options with
+            Plot.Stalls or Plot.StandbyStalls => options with
             {
-                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3,"primary_start_timeout":20}""",
+                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3,"primary_start_timeout":20"""
+                    + (plot == Plot.Stalls ? "}" : "," + RemoteSite.Section[1..]),
                 DataNodes = rng.Between(3, 5),
                 Witnesses = 0,
                 RaftTrouble = false,
                 LeaderChurn = false,
                 MomentRate = 0,
-                Synchronous = rng.Chance(0.5),
-                ChaosMs = 75_000,
+                Synchronous = rng.Chance(0.5) && plot == Plot.Stalls,
+                ChaosMs = plot == Plot.Stalls ? 100_000 : 45_000,
             },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },

@@ -44,7 +44,7 @@ internal sealed class World
         SlotOracle = new(this);
         Log = new(this);
         Nemesis = new(this);
-        Remote = options.Plot == Plot.SecondSite ? new(this) : null;
+        Remote = options.Plot is Plot.SecondSite or Plot.StandbyStalls ? new(this) : null;
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, new($"n{i}"), PeerKind.Data));
         for (int i = 1; i <= options.Witnesses; i++) Add(new(this, new(i == 1 ? "w" : $"w{i}"), PeerKind.Witness));
     }
@@ -251,7 +251,7 @@ internal sealed class World
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;
         Oracle.CheckStreams(standby, upstream);
-        standby.Pg.Receive(upstream.Pg.Wal, atMost);
+        if (upstream.Pg.Stall != StallFault.SendersStopped) standby.Pg.Receive(upstream.Pg.Wal, atMost);
         return true;
     }
 

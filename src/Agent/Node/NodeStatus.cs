@@ -100,7 +100,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Synchronous = SyncView.Of(known.Sync.Progress, now, view.UnixNowMs, seen.Status),
             IsSilenced = PledgeRules.IsSilenced(view),
             IsStalled = StallRules.IsDown(view),
-            Stall = stall is null ? StallCause.None : view.Stall.Cause,
+            Stall = stall is null ? StallCause.None : StallRules.ReportedCause(view),
             Log = voter.Backlog(),
         };
         if (stall is not null && stall != lastStall) LogTrouble(stall);

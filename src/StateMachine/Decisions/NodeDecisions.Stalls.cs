@@ -69,7 +69,7 @@ public static partial class NodeDecisions
         if (request.Kind != HandoverKind.Failover
             || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
         MemberReport report = view.State.Members[candidate].Report;
-        string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck ? StallRules.Describe(view)
+        string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
             : view.Server is ServerUnresponsive ? HungReason
             : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
             : report.ReplicationState == NodeReport.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn

@@ -11,6 +11,9 @@ public sealed record PrimaryActivity
     /// <summary>Whether a client's backend is waiting to insert, write or flush WAL.</summary>
     public bool WaitsForWal { get; init; }
 
+    /// <summary>The lowest ID of a transaction whose commit waits for a synchronous standby; 0 when none waits.</summary>
+    public long WaitingXid { get; init; }
+
     /// <summary>The newest transaction ID that has ended. Autovacuum advances it too.</summary>
     public long CompletedXid { get; init; }
 
@@ -25,6 +28,9 @@ public sealed record PrimaryActivity
 
     /// <summary>The process ID of the checkpointer, which changes with every restart after a crash; 0 when it is not known.</summary>
     public int Run { get; init; }
+
+    /// <summary>Whether one commit has been waiting for a standby since an earlier reading.</summary>
+    internal bool WaitsSince(PrimaryActivity? before) => WaitingXid != 0 && WaitingXid == before?.WaitingXid;
 
     /// <summary>Whether a client may have committed since an earlier reading.</summary>
     internal bool HasCommitsSince(PrimaryActivity before) =>

@@ -18,18 +18,18 @@ public static class StallRules
     /// <summary>A sign of a stall is looked at again after this time.</summary>
     internal const long LookMs = 500;
 
-    private const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000;
+    private const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000, EarlyCrashMs = 30_000;
     private const int Crashes = 5, LongestBackoff = 4;
 
-    /// <summary>The leader whose port every member probes, or null.</summary>
-    public static ProbeTarget? Target(ClusterState state) => state is { FeatureLevel: >= Level, IsStandbyCluster: false, Leadership: Led led }
+    /// <summary>The leader whose port is probed, or null. A standby leader is probed only by its own agent.</summary>
+    public static ProbeTarget? Target(ClusterState state) => state is { FeatureLevel: >= Level, Leadership: Led led }
         ? new(led.Lease.Holder, led.Lease.Epoch, IntervalMs(state.Settings))
         : null;
 
     /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
     internal static ProbeTarget? TargetOf(NodeView view) =>
         view.Kind == PeerKind.Data && Target(view.State) is { } target
-        && (target.Leader == view.Self || view.Traits is { NoStream: false, ReplicateFrom: null })
+        && (target.Leader == view.Self || view is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } })
             ? target
             : null;
 
@@ -73,7 +73,8 @@ public static class StallRules
     };
 
     /// <summary>Whether a clean stop would hang.</summary>
-    internal static bool Hangs(NodeView view) => view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck, StalledMs: >= ReportAfterMs };
+    internal static bool Hangs(NodeView view) =>
+        view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck or StallCause.SenderStuck, StalledMs: >= ReportAfterMs };
 
     /// <summary>Whether a shutdown still has time. After the timeout it becomes a fast shutdown, which gets the same time again.</summary>
     internal static bool AwaitsShutdown(NodeView view, StallTracker stall) => stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(view);
@@ -82,15 +83,16 @@ public static class StallRules
     public static bool FailsOver(NodeView view) => IsEstablished(view) && !AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
 
     /// <summary>
-    /// Whether health checks fail. A primary that its standbys cannot reach, or that runs between crashes, may still serve clients, so it is offered until it
-    /// is replaced.
+    /// Whether health checks fail. A primary that has served clients since its standbys lost contact stays in the
+    /// load balancer: once removed, it would get no statement that could show it to be reachable.
     /// </summary>
     public static bool IsDown(NodeView view) => view.Stall.Cause switch
     {
         StallCause.None => false,
         StallCause.ShuttingDown => true,
-        StallCause.Unreachable or StallCause.CrashLoop => FailsOver(view),
-        _ => view.Stall.StalledMs >= TimeoutMs(view.State.Settings),
+        StallCause.Unreachable when view.Stall.ServesClients => FailsOver(view),
+        StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Stall.CrashesMs[^1] < LimitMs(view),
+        _ => IsEstablished(view),
     };
 
     /// <summary>Whether the synchronous set stays as it is. Without its synchronous standbys, a primary that nobody reaches could not be replaced.</summary>
@@ -104,13 +106,20 @@ public static class StallRules
         StallCause.ShuttingDown => $"PostgreSQL on {view.Self} is shutting down and refuses new connections",
         StallCause.WalStuck => $"commits on {view.Self} are waiting for WAL that is not being flushed",
         StallCause.Unreachable => $"no standby can connect to PostgreSQL on {view.Self}",
-        _ => $"PostgreSQL on {view.Self} crashed {CrashLimit(view)} times within {StallTracker.CrashWindowMs / 1000} s",
+        StallCause.SenderStuck => $"commits on {view.Self} are waiting for a WAL sender that sends nothing",
+        _ => $"PostgreSQL on {view.Self} crashed at least {Crashes} times within {StallTracker.CrashWindowMs / 1000} s",
     };
+
+    /// <summary>The cause that <see cref="Note"/> names. A crash loop is reported even while its failover backs off.</summary>
+    public static StallCause ReportedCause(NodeView view) =>
+        view.Stall is { Cause: StallCause.None, CrashesMs.Count: >= Crashes } ? StallCause.CrashLoop : view.Stall.Cause;
 
     /// <summary>The member's status: the cause and the next step. Null while there is nothing to report.</summary>
     public static string? Note(NodeView view)
     {
         StallTracker stall = view.Stall;
+        if (ReportedCause(view) != stall.Cause)
+            return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {CrashLimit(view)} crashes: look for the statement in its log";
         if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
         string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
@@ -118,7 +127,7 @@ public static class StallRules
         string next = AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && WhyNothingIsDone(view) is not null)
             ? WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
             : (WhyItStays(view) ?? (stall is { Cause: StallCause.Unreachable, ServesClients: true } ? "it still serves clients" : null)) is { } why
-                ? $"it stays primary because {why}: {check}"
+                ? $"it stays {(view.State.IsStandbyCluster ? "standby leader" : "primary")} because {why}: {check}"
                 : $"a standby takes over {after}";
         return $"{Describe(view)}; {next}";
     }
@@ -136,20 +145,22 @@ public static class StallRules
         return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
 
-    /// <summary>How long a stall may last before the leader is replaced.</summary>
-    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings) << Backoff(view);
-
-    /// <summary>With 0 nothing is replaced, but health checks still fail after the default time.</summary>
-    private static long TimeoutMs(DynamicConfiguration settings) =>
-        settings.PrimaryStallTimeoutMs is > 0 and var configured ? configured : Math.Max(settings.TtlMs, ShortestDefaultMs);
+    /// <summary>How long a stall may last. With 0 nothing is replaced, but health checks still fail after the default time.</summary>
+    internal static long LimitMs(NodeView view) => view.State.Settings.PrimaryStallTimeoutMs is > 0 and var configured
+        ? configured
+        : Math.Max(view.State.Settings.TtlMs, ShortestDefaultMs);
 
     /// <summary>
-    /// A load or a query that stalls one primary will stall the next. From the third such failover within ten minutes on, each needs twice the evidence.
+    /// A statement that crashes one primary crashes the next as soon as its client reconnects. From the third failover
+    /// within ten minutes on, such a successor needs twice the crashes each time, and serves clients between them.
+    /// The other causes do not back off, because no new client commits while they last.
     /// </summary>
     private static int Backoff(NodeView view)
     {
-        int recent = view.State.Events.Count(record =>
-            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs);
-        return Math.Clamp(recent - 1, 0, LongestBackoff);
+        EventRecord[] recent = [.. view.State.Events.Where(record =>
+            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs)];
+        return recent is [.., var last] && view.Stall.FirstCrashUnixMs - last.UnixMs < EarlyCrashMs
+            ? Math.Min(recent.Length - 1, LongestBackoff)
+            : 0;
     }
 }

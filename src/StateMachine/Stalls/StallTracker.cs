@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Stalls;
@@ -20,6 +22,8 @@ public enum StallCause
     Unreachable,
     /// <summary>PostgreSQL crashes again and again.</summary>
     CrashLoop,
+    /// <summary>A commit waits for a standby, and a WAL sender sends nothing although its standby is ready for more.</summary>
+    SenderStuck,
 }
 
 /// <summary>What the leader has seen of its own PostgreSQL's service, and for how long. <see cref="StallRules"/> says what follows from it.</summary>
@@ -46,15 +50,22 @@ public sealed record StallTracker
     /// <summary>The flush position after the last commit since the standbys lost contact. A failover needs a standby that has it.</summary>
     internal Lsn CommitLsn { get; private init; }
 
+    /// <summary>The crashes within <see cref="CrashWindowMs"/>, CLOCK_BOOTTIME milliseconds.</summary>
+    internal ImmutableList<long> CrashesMs { get; private init; } = [];
+
+    /// <summary>When the present series of crashes began, Unix milliseconds.</summary>
+    internal long FirstCrashUnixMs { get; private init; }
+
     private Epoch Epoch { get; init; }
     private long SeenMs { get; init; }
-    private Lsn FlushLsn { get; init; }
+    private PrimaryServer? LastLook { get; init; }
     private long LookedMs { get; init; }
     private bool IsWalStuck { get; init; }
+    private bool IsCommitStuck { get; init; }
+    private bool IsSenderStuck { get; init; }
     private long? UnreachableSinceMs { get; init; }
     private PrimaryActivity? Baseline { get; init; }
     private int Run { get; init; }
-    private ImmutableList<long> CrashesMs { get; init; } = [];
 
     /// <summary>Takes note of one turn.</summary>
     /// <param name="world">The look at the world.</param>
@@ -81,13 +92,16 @@ public sealed record StallTracker
         bool isSilent = probe.Epoch == target.Epoch && probe.Answer == PortAnswer.Silent;
         StallCause cause = world.Server switch
         {
-            _ when known.CrashesMs.Count > 0 && known.CrashesMs.Count >= StallRules.CrashLimit(world) => StallCause.CrashLoop,
+            StandbyServer or ServerUnresponsive or ServerRefusing when world.State.IsStandbyCluster && isSilent => StallCause.NotAccepting,
+            _ when world.State.IsStandbyCluster => StallCause.None,
+            _ when known.CrashesMs.Count > 0 && known.CrashesMs.Count >= StallRules.CrashLimit(world with { Stall = known }) => StallCause.CrashLoop,
             not (PrimaryServer or ServerUnresponsive or ServerRefusing or ServerStarting { IsStopping: true }) => StallCause.None,
             _ when isSilent => StallCause.NotAccepting,
             PrimaryServer { IsShuttingDown: true } or ServerStarting => StallCause.ShuttingDown,
             _ when known.IsWalStuck => StallCause.WalStuck,
             // A postmaster that is too busy to answer its own host says nothing about the network.
             _ when isUnreachable && !probe.IsBusy => StallCause.Unreachable,
+            _ when known.IsSenderStuck => StallCause.SenderStuck,
             _ => StallCause.None,
         };
         if (cause == StallCause.None && known.Cause == StallCause.None) return known;
@@ -103,18 +117,32 @@ public sealed record StallTracker
     private StallTracker Looked(NodeView world, long lookedMs)
     {
         ImmutableList<long> crashes = CrashesMs.IsEmpty ? CrashesMs : CrashesMs.RemoveAll(atMs => lookedMs - atMs > CrashWindowMs);
-        if (world.Server is not PrimaryServer { Activity: { } now }) return this with { LookedMs = lookedMs, IsWalStuck = false, CrashesMs = crashes };
+        if (world.Server is not PrimaryServer { Activity: { } now } server)
+            return this with { LookedMs = lookedMs, IsWalStuck = false, IsCommitStuck = false, IsSenderStuck = false, CrashesMs = crashes };
+        bool isCommitStuck = now.WaitsSince(LastLook?.Activity);
         // In pause the operator restarts PostgreSQL by hand.
         bool hasCrashed = Run != 0 && now.Run != 0 && now.Run != Run && !world.State.Settings.Pause;
         return this with
         {
             LookedMs = lookedMs,
-            FlushLsn = now.FlushLsn,
-            IsWalStuck = now.WaitsForWal && now.FlushLsn == FlushLsn,
+            LastLook = server,
+            IsWalStuck = now.WaitsForWal && now.FlushLsn == LastLook?.Activity?.FlushLsn,
+            IsCommitStuck = isCommitStuck,
+            IsSenderStuck = isCommitStuck && world.State.Members.Values.Any(member => IsStarved(member, LastLook!, server)),
+            FirstCrashUnixMs = hasCrashed && crashes.IsEmpty ? world.UnixNowMs : FirstCrashUnixMs,
             Run = now.Run,
             CrashesMs = hasCrashed ? crashes.Add(lookedMs) : crashes,
         };
     }
+
+    /// <summary>
+    /// Whether a standby has all that its WAL sender sent, and gets none of the newer WAL. If the standby or the network
+    /// hung, the sender would be ahead of it. A stopped sender reads no replies, so the standby's own report counts too.
+    /// </summary>
+    private static bool IsStarved(Member member, PrimaryServer before, PrimaryServer now) =>
+        SyncPolicy.RowOf(now, member.Name) is { IsStreaming: true, SentLsn.IsValid: true } row
+        && row.SentLsn == SyncPolicy.RowOf(before, member.Name)?.SentLsn && row.SentLsn < before.Activity!.FlushLsn
+        && (row.FlushLsn >= row.SentLsn || member.Report.ReachedLsn == row.SentLsn);
 
     private StallTracker Reached() =>
         UnreachableSinceMs is null ? this : this with { UnreachableSinceMs = null, Baseline = null, ServesClients = false, CommitLsn = default };
@@ -125,6 +153,9 @@ public sealed record StallTracker
         if (UnreachableSinceMs is not { } since) return this with { UnreachableSinceMs = world.NowMs };
         if (lookedMs < since || world.Server is not PrimaryServer { Activity: { } now }) return this;
         if (Baseline is not { } before) return this with { Baseline = now };
+        // In strict mode this primary cannot continue alone, so statements that wait for no standby do not keep it.
+        if (IsCommitStuck && world.State.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off })
+            return this with { Baseline = now, ServesClients = false, CommitLsn = default };
         bool commits = now.HasCommitsSince(before);
         if (!commits && now.RemoteStatementUs <= before.RemoteStatementUs) return this;
         return this with

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -12,7 +13,7 @@ namespace Patroni.Raft.StateMachine.Synchronous;
 /// </summary>
 /// <param name="FlushLsn">How far it has confirmed.</param>
 /// <param name="SeenMs">When that was seen last, CLOCK_BOOTTIME milliseconds.</param>
-/// <param name="IsOwing">Whether it had been sent more by then.</param>
+/// <param name="IsOwing">Whether the primary had more WAL for it by then.</param>
 /// <param name="SilentMs">For how long it has confirmed nothing of that, in milliseconds.</param>
 public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOwing, long SilentMs)
 {
@@ -52,6 +53,12 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// <summary>When the last attempt began that its host accepted, CLOCK_BOOTTIME milliseconds; 0 when there was none.</summary>
     public long ReachedMs { get; init; }
 
+    /// <summary>Whether <see cref="FlushLsn"/> is its replay position, because commits wait for that.</summary>
+    private bool CountsReplay { get; init; }
+
+    /// <summary>The primary's clients at the last look.</summary>
+    private PrimaryActivity? Activity { get; init; }
+
     /// <summary>Whether commits have waited for it for too long.</summary>
     public bool IsSilent => SilentMs >= SilenceMs;
 
@@ -73,7 +80,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         foreach ((NodeName node, _) in world.State.Members)
         {
             known = SyncPolicy.RowOf(server, node) is { IsStreaming: true } row
-                ? known.SetItem(node, After(known.GetValueOrDefault(node), Confirmed(row, world.State.Settings), lookedMs, world.NowMs))
+                ? known.SetItem(node, Looked(known.GetValueOrDefault(node), row, server, world, lookedMs))
                 : known.Remove(node);
         }
         foreach (Contact contact in contacts)
@@ -86,13 +93,37 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
         return known;
     }
 
-    /// <summary>With <c>remote_apply</c>, a standby that flushes WAL but does not replay it holds up commits too.</summary>
-    private static ConnectedStandby Confirmed(ConnectedStandby row, DynamicConfiguration settings) =>
-        settings.Postgresql.Parameters.GetValueOrDefault("synchronous_commit") is "remote_apply" ? row with { FlushLsn = ((Lsn)row.ReplayLsn).As<FlushEnd>() } : row;
+    /// <summary>
+    /// With <c>remote_apply</c>, a standby that flushes WAL but does not replay it holds up commits too. Its replay counts
+    /// until it moves again, or the standby would return to the set as soon as no commit waits for it.
+    /// </summary>
+    private static StandbyPulse Looked(StandbyPulse? before, ConnectedStandby row, PrimaryServer server, NodeView world, long lookedMs)
+    {
+        if (before is not null && lookedMs <= before.SeenMs) return before;
+        Lsn<FlushEnd> replayed = ((Lsn)row.ReplayLsn).As<FlushEnd>();
+        bool countsReplay = world.State.Settings.Postgresql.Parameters.GetValueOrDefault("synchronous_commit") is "remote_apply"
+            || (before is { CountsReplay: true } && before.FlushLsn == replayed)
+            || (before?.Activity is { } earlier && row.FlushLsn >= earlier.FlushLsn && WaitsForReplay(earlier, server, world.State.Sync));
+        ConnectedStandby confirmed = row with
+        {
+            FlushLsn = countsReplay ? replayed : row.FlushLsn,
+            // Commits also wait for WAL that a stopped WAL sender never sends.
+            SentLsn = Lsn.Max(row.SentLsn, server.Activity?.FlushLsn ?? default),
+        };
+        return After(before, confirmed, lookedMs, world.NowMs) with { CountsReplay = countsReplay, Activity = server.Activity };
+    }
+
+    /// <summary>
+    /// Any session can set <c>remote_apply</c>, and no view shows that. The sign of it is a commit that still waits after
+    /// enough standbys have flushed it.
+    /// </summary>
+    private static bool WaitsForReplay(PrimaryActivity earlier, PrimaryServer server, SyncState sync) =>
+        server.Activity?.WaitsSince(earlier) == true
+        && sync.Standbys.Count(member => SyncPolicy.RowOf(server, member.Node) is { } row && row.FlushLsn >= earlier.FlushLsn)
+            >= Math.Max(1, sync.Standbys.Length - sync.Quorum);
 
     private static StandbyPulse After(StandbyPulse? before, ConnectedStandby row, long lookedMs, long nowMs)
     {
-        if (before is not null && lookedMs <= before.SeenMs) return before;
         bool isOwing = row.SentLsn > row.FlushLsn;
         if (before is { IsOwing: true } && isOwing && row.FlushLsn == before.FlushLsn)
             return before with { SeenMs = nowMs, SilentMs = before.SilentMs + Math.Min(lookedMs - before.SeenMs, LongestGapMs) };

@@ -76,12 +76,15 @@ public static class SyncPolicy
             if (able.Count(one => one.Doubt < least && MayLead(one.Member) && one.Position.IsValid) >= count)
                 Drop(SyncReason.Stalled, one => one.Doubt >= least && !(settings.SynchronousMode == SynchronousMode.Quorum && one.IsMember));
         }
-        able.Sort(static (left, right) =>
+        // Under load another standby is ahead at every look. A choice that followed the positions would never be proven.
+        SyncNames named = view.Sync.Ordered?.Names ?? view.Sync.Proof?.Names ?? SyncNames.None;
+        able.Sort((left, right) =>
         {
             int order = MayLead(right.Member).CompareTo(MayLead(left.Member));
             if (order == 0) order = left.Doubt.CompareTo(right.Doubt);
             if (order == 0) order = right.Tags.SyncPriority.CompareTo(left.Tags.SyncPriority);
             if (order == 0) order = right.IsMember.CompareTo(left.IsMember);
+            if (order == 0) order = named.Standbys.Contains(right.Member.Name).CompareTo(named.Standbys.Contains(left.Member.Name));
             if (order == 0) order = right.Position.CompareTo(left.Position);
             return order != 0 ? order : left.Member.Name.CompareTo(right.Member.Name);
         });
@@ -126,13 +129,23 @@ public static class SyncPolicy
             : null;
     }
 
-    /// <summary>When several standbys vanish together, the primary's own port is the likely cause. They get the time to probe it and to report that.</summary>
-    private static long AbsenceMs(NodeView view, PrimaryServer server) =>
-        !server.Standbys.Any(static row => row.IsStreaming) && StallRules.Target(view.State) is { } target
-        && StallRules.Witnesses(view.State).Count(static witness => witness.Report.State == PostgresState.Running) > 1
-        && view.State.Settings.PrimaryStallTimeoutMs != 0
-            ? target.IntervalMs + StallRules.SilenceMs + StallRules.LookMs
-            : Math.Min(view.State.Settings.LoopWaitMs, LongestAbsenceMs);
+    /// <summary>
+    /// When all standbys vanish, the primary's own port may be the cause, and they get the time to probe it and to report
+    /// that. A single standby has more likely crashed, so it gets that time only after it has reported the lost stream.
+    /// </summary>
+    private static long AbsenceMs(NodeView view, PrimaryServer server)
+    {
+        ClusterState state = view.State;
+        long usual = Math.Min(state.Settings.LoopWaitMs, LongestAbsenceMs);
+        if (StallRules.Target(state) is not { } target || state.Settings.PrimaryStallTimeoutMs == 0
+            || state.Members.Keys.Any(name => RowOf(server, name) is { IsStreaming: true })) return usual;
+        return StallRules.Witnesses(state).Where(static witness => witness.Report.State == PostgresState.Running).ToArray() switch
+        {
+            [] => usual,
+            [{ Report.ReplicationState: "streaming" }] => LongestAbsenceMs,
+            _ => target.IntervalMs + StallRules.SilenceMs + StallRules.LookMs,
+        };
+    }
 
     private static SyncReason WhyNotHeard(NodeView view, PrimaryServer server, NodeName name) =>
         view.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled

@@ -54,6 +54,22 @@ public sealed class RemoteOutageTests
     }
 
     [Fact]
+    public void Standby_leader_that_answers_no_new_connection_is_fenced_and_releases_its_lease()
+    {
+        StallTracker tracker = StallTracker.None;
+        Decision Turn(ServerView server)
+        {
+            nowMs += 1000;
+            NodeView view = TestCluster.Holding(cluster.View(A, server) with { NowMs = nowMs, LeaseAtMs = nowMs });
+            tracker = tracker.Observe(view, new(cluster.Lease.Epoch, PortAnswer.Silent), nowMs, nowMs);
+            return NodeDecisions.Decide(TestCluster.Marked(view) with { MayBeWritable = false, Stall = tracker });
+        }
+        for (int i = 0; i < 15; i++) Assert.Empty(Turn(new ServerUnresponsive(100_000)).Effects);
+        Assert.IsType<Fence>(Assert.Single(Turn(new ServerUnresponsive(100_000)).Effects));
+        Assert.IsType<GiveAway>(Assert.Single(Turn(new ServerStopped()).Effects));
+    }
+
+    [Fact]
     public void Leadership_stays_when_no_member_reaches_the_remote_primary()
     {
         CannotReach(B, C);

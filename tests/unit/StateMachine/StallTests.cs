@@ -1,8 +1,11 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -15,6 +18,7 @@ public sealed class StallTests
     private static readonly PresentData Data = new(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(900));
     private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
     private StallTracker tracker = StallTracker.None;
+    private EventRecord[] earlierStalls = [];
     private long nowMs = 100_000;
 
     private static PrimaryServer Primary(PrimaryActivity? activity = null) => new(new(1), new(1000), new(1), new(900), []) { Activity = activity };
@@ -29,6 +33,7 @@ public sealed class StallTests
         {
             nowMs += stepMs;
             view = TestCluster.Holding(cluster.View(A, server(i), Data) with { NowMs = nowMs, UnixNowMs = cluster.NowMs, LeaseAtMs = nowMs });
+            view = view with { State = view.State with { Events = view.State.Events.AddRange(earlierStalls) } };
             tracker = tracker.Observe(view, new(cluster.Lease.Epoch, answer) { IsBusy = isBusy }, nowMs, nowMs);
         }
         return view! with { Stall = tracker };
@@ -135,20 +140,78 @@ public sealed class StallTests
         Assert.Equal("stall.stop", NodeDecisions.Decide(view).Rule);
     }
 
-    [Fact]
-    public void Third_stall_within_ten_minutes_needs_twice_the_time()
+    private void StalledBefore(int failovers, long agoMs)
     {
-        var opened = new Patroni.Raft.StateMachine.Events.VacancyOpened(default, VacancyReason.Stalled, Patroni.Raft.StateMachine.Reasons.Grounds.None, A,
-            default, default, default, null);
-        NodeView view = Run(20, static _ => Primary(), PortAnswer.Silent);
-        NodeView After(int failovers, long agoMs) => view with
-        {
-            State = view.State with
-            {
-                Events = [.. Enumerable.Repeat(view.State.Events[^1] with { Event = opened, UnixMs = view.UnixNowMs - agoMs }, failovers)],
-            },
-        };
-        Assert.Equal([true, false, true], new[] { After(1, 0), After(2, 0), After(2, 601_000) }.Select(StallRules.FailsOver));
+        var opened = new VacancyOpened(default, VacancyReason.Stalled, Grounds.None, A, default, default, default, null);
+        earlierStalls = [.. Enumerable.Repeat(cluster.State.Events[^1] with { Event = opened, UnixMs = cluster.NowMs - agoMs }, failovers)];
+    }
+
+    [Theory]
+    [InlineData(1, 5_000, true)]
+    [InlineData(2, 5_000, false)]
+    [InlineData(4, 30_000, true)]
+    public void Crash_loop_backs_off_only_if_it_follows_repeated_failovers_at_once(int failovers, long agoMs, bool failsOver)
+    {
+        StalledBefore(failovers, agoMs);
+        NodeView view = Run(6, static i => Primary(Idle with { Run = 1 + i }));
+        Assert.Equal((failsOver, failsOver), (StallRules.FailsOver(view), StallRules.IsDown(view)));
+        Assert.Equal((StallCause.CrashLoop, true), (StallRules.ReportedCause(view), StallRules.Note(view) is not null));
+        Assert.True(StallRules.FailsOver(Run(5, static i => Primary(Idle with { Run = 10 + i }))));
+    }
+
+    [Fact]
+    public void Hung_primary_is_replaced_in_time_however_many_stalled_before()
+    {
+        StalledBefore(5, 0);
+        Assert.True(StallRules.FailsOver(Run(16, static _ => Primary(), PortAnswer.Silent)));
+    }
+
+    [Fact]
+    public void Unreachable_primary_that_stays_fails_health_checks_until_it_serves_a_client()
+    {
+        cluster.Accept(new PatchConfig("""{"primary_stall_timeout":0}""", 0));
+        CannotReach("b", "c");
+        Assert.False(StallRules.IsDown(Run(10, static _ => Primary(Idle))));
+        Assert.True(StallRules.IsDown(Run(6, static _ => Primary(Idle))));
+        Assert.False(StallRules.IsDown(Run(60, static _ => Primary(Idle with { RemoteStatementUs = 1 }))));
+    }
+
+    [Fact]
+    public void Crashing_primary_that_stays_fails_health_checks_until_the_crashes_end()
+    {
+        cluster.Accept(new PatchConfig("""{"primary_stall_timeout":0}""", 0));
+        Assert.True(StallRules.IsDown(Run(6, static i => Primary(Idle with { Run = 1 + i }))));
+        Assert.False(StallRules.IsDown(Run(15, static _ => Primary(Idle with { Run = 6 }))));
+    }
+
+    [Theory]
+    [InlineData("true", true)]
+    [InlineData("false", false)]
+    public void Readers_keep_an_unreachable_synchronous_primary_only_if_it_may_continue_alone(string strict, bool failsOver)
+    {
+        cluster.Accept(new PatchConfig($$"""{"synchronous_mode":true,"synchronous_mode_strict":{{strict}}}""", 0));
+        cluster.Accept(cluster.Sync(0, "b"));
+        CannotReach("b", "c");
+        Assert.Equal(failsOver, StallRules.FailsOver(Run(16, static i => Primary(Idle with { RemoteStatementUs = i, WaitingXid = 701 }))));
+    }
+
+    [Theory]
+    [InlineData(2000, 2000, 1500, true, true)]
+    // The sender stopped before it read the reply.
+    [InlineData(2000, 1900, 2000, true, true)]
+    // The standby or the network hangs.
+    [InlineData(2500, 2000, 2000, true, false)]
+    // Everything was sent, and the commit waits for replay.
+    [InlineData(3000, 3000, 3000, true, false)]
+    // Another standby confirms the commits.
+    [InlineData(2000, 2000, 2000, false, false)]
+    public void Wal_sender_is_stuck_if_a_commit_waits_and_its_standby_has_all_that_was_sent(
+        ulong sent, ulong confirmed, ulong reported, bool sameCommitWaits, bool failsOver)
+    {
+        cluster.Accept(new TouchMember(new("b"), cluster.State.Members[new("b")].Report with { ReceiveLsn = new(reported) }));
+        ConnectedStandby row = new("b", true, new(confirmed), new(confirmed), new(confirmed)) { SentLsn = new(sent) };
+        NodeView view = Run(17, i => Primary(Idle with { FlushLsn = new(3000), WaitingXid = sameCommitWaits ? 701 : 701 + i }) with { Standbys = [row] });
+        Assert.Equal(failsOver, NodeDecisions.Decide(view).Effects is [Fence]);
     }
 
     [Theory]

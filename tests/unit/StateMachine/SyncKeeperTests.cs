@@ -280,6 +280,57 @@ public sealed class SyncKeeperTests
         Assert.Equal(30_000, Stall(3_000_000));
     }
 
+    [Fact]
+    public void Standby_that_is_entering_the_set_is_not_exchanged_for_one_that_is_ahead()
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(cluster.Sync(0));
+        SyncNames names = new([B], 1);
+        SyncDuty With(SyncMemory memory) => Next(Primary(cluster, memory, new("\"b\"", true), Row("b", 2000), Row("c", 2001)));
+        Assert.Equal((null, null), Steps(With(SyncMemory.Empty with { Ordered = new(names) })));
+        NamesProof proof = new(names, new(2000), SyncKeeper.Witnesses(cluster.State), cluster.Lease.Epoch);
+        Assert.Equal(B, Assert.Single(Assert.IsType<SetSyncState>(With(SyncMemory.Empty with { Proof = proof }).Command).Standbys).Node);
+    }
+
+    /// <summary>The primary has flushed up to 2000. A commit waits for six seconds, and is then released.</summary>
+    [Theory]
+    // A session uses remote_apply, and b does not replay.
+    [InlineData(2000, 1000, 2000, 701, "b")]
+    // No commit waits for its replay.
+    [InlineData(2000, 1000, 2000, 0, "")]
+    // The WAL sender of b has stopped. The commit does not wait for the replay of c.
+    [InlineData(1000, 1000, 1000, 701, "b")]
+    public void Standby_is_silent_if_commits_wait_for_its_replay_or_its_sender(
+        ulong flushedByB, ulong replayedByB, ulong replayedByC, long waitingXid, string silent)
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(cluster.Sync(0, "b"));
+        NodeView view = Primary(cluster, SyncMemory.Empty, new("\"b\"", true),
+            Row("b", flushedByB) with { SentLsn = new(flushedByB), ReplayLsn = new(replayedByB) },
+            Row("c", 2000) with { SentLsn = new(2000), ReplayLsn = new(replayedByC) });
+        SyncMemory memory = SyncMemory.Empty;
+        for (long now = 50_000; now < 60_000; now += 1000)
+        {
+            PrimaryServer server = (PrimaryServer)view.Server with { Activity = new() { FlushLsn = new(2000), WaitingXid = now < 56_000 ? waitingXid : 0 } };
+            memory = SyncKeeper.Observe(view with { NowMs = now, Server = server }, memory, now, []);
+        }
+        Assert.Equal(silent, string.Join(' ', memory.Pulses.Where(static pulse => pulse.Value.IsSilent).Select(static pulse => pulse.Key)));
+    }
+
+    [Theory]
+    [InlineData("streaming", 2_900, true)]
+    [InlineData("streaming", 3_000, false)]
+    [InlineData("", 4_400, true)]
+    [InlineData("", 4_500, false)]
+    public void Only_standby_that_reports_a_lost_stream_gets_the_time_to_probe_the_primary(string reported, long absentMs, bool stays)
+    {
+        TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3,"synchronous_mode":true}""", "a", "b").Upgraded();
+        cluster.Accept(cluster.Sync(0, "b"));
+        cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReplicationState = reported }));
+        NodeView view = Primary(cluster, SyncMemory.Empty, new("\"b\"", true), Row("pg_receivewal"));
+        Assert.Equal(stays, !SyncPolicy.Choose(view, (PrimaryServer)view.Server, view.Sync.AbsentSince.Add(B, view.NowMs - absentMs)).IsEmpty);
+    }
+
     /// <summary>One turn of a core; what it proposes is applied.</summary>
     private static NodeOutput Turn(NodeCore core, TestCluster cluster, NodeView world, params Contact[] contacts)
     {
