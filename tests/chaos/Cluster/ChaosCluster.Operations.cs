@@ -8,6 +8,22 @@ internal sealed partial class ChaosCluster
     /// <summary>Changes the dynamic configuration at any node that can; false when none can.</summary>
     public async Task<bool> PatchAsync(string patch) => (await PatchConfigOnceAsync(JsonNode.Parse(patch)!, seconds: 5)).Status == 200;
 
+    /// <summary>Sets <c>synchronous_mode</c>, and waits until the primary has applied it and has its standbys.</summary>
+    public async Task SetModeAsync(string mode, bool isStrict)
+    {
+        var patch = new JsonObject { ["synchronous_mode"] = mode, ["synchronous_mode_strict"] = isStrict };
+        int standbys = mode switch { "off" => 0, "on" => 1, _ => DataNodes.Count - 1 };
+        await MakeSynchronousAsync(standbys, "'sync', 'quorum'", patch.ToJsonString());
+        await Wait.UntilAsync("the Raft log to have the synchronous standbys", async () =>
+            (await WhereAsync(IsSyncStandbyAsync)).Length == standbys
+            && (bool?)(await (await PrimaryAsync()).GetAsync("/config")).Json?["synchronous_mode_strict"] == isStrict);
+    }
+
+    public Task<ChaosNode> SyncStandbyAsync() =>
+        Wait.ForAsync("a synchronous standby", async () => (await WhereAsync(IsSyncStandbyAsync)).FirstOrDefault());
+
+    private static async Task<bool> IsSyncStandbyAsync(ChaosNode node) => await node.PassesAsync("/sync") || await node.PassesAsync("/quorum");
+
     /// <summary>Whether the configuration that a node knows has failsafe mode; null when no node answers.</summary>
     public async Task<bool?> IsFailsafeAsync()
     {
