@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 
@@ -80,6 +81,21 @@ internal sealed class ApiContext(INode node, ApiOptions options)
     /// <summary>The state after everything committed before this call.</summary>
     /// <exception cref="ClusterUnavailableException">No quorum in time.</exception>
     public async Task<ClusterState> ReadAsync(CancellationToken cancellation) => Observe(await node.ReadAsync(options.LogTimeout, cancellation));
+
+    /// <summary>
+    /// A new cluster answers SQL a moment before its feature level is raised from 1. Waits for that, at most half of the log
+    /// timeout, so that a request is not refused for a feature that all members have.
+    /// </summary>
+    public async Task WaitForFirstLevelAsync(CancellationToken cancellation)
+    {
+        if (View.State.FeatureLevel > 1 || !IsRaiseDue(await ReadAsync(cancellation))) return;
+        if (await node.WaitForAsync(static state => !IsRaiseDue(state), options.LogTimeout / 2, cancellation) is { } raised)
+            Observe(raised);
+
+        static bool IsRaiseDue(ClusterState state) =>
+            state.FeatureLevel == 1 && (state.SystemIdentifier != 0 || state.Leadership is Initializing)
+            && ClusterStateMachine.FirstConfigurationLevel(state) >= ClusterStateMachine.SupportedFeatureLevel;
+    }
 
     /// <summary>Proposes what a request leads to, with who made it, and waits until the outcome is applied on this node.</summary>
     /// <exception cref="ClusterUnavailableException">No quorum in time; the outcome may be unknown.</exception>

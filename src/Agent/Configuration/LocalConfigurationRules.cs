@@ -18,6 +18,11 @@ internal static partial class LocalConfigurationRules
         List<ConfigurationProblem> ofNew = [];
         Directories(d, baseDirectory, ofNew, notices);
         Options(d, ofNew);
+        foreach (var path in new[] { "bootstrap.dcs", "tags" })
+        {
+            if (SettingLimits.Check(d.Section(path)) is { } excess) ofNew.Add(excess with { Path = path });
+        }
+
         bool hasData = NodeConfigurationReader.FilePath(d.Section("postgresql"), "data_dir", baseDirectory) is { } data
             && DataDirectory.HasCluster(data);
         foreach (var problem in ofNew)
@@ -332,7 +337,8 @@ internal static partial class LocalConfigurationRules
         if (DynamicConfiguration.Parse(dcs).Configuration is { } read)
         {
             // What is refused here was not accepted by anybody.
-            foreach (var notice in read.Notices.Where(notice => !below.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal))))
+            foreach (var notice in read.Notices.Take(ConfigurationProblem.MaxReported)
+                .Where(notice => !below.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal))))
             {
                 notices.Add("bootstrap.dcs: " + notice);
             }

@@ -25,12 +25,12 @@ internal static class ConfigEndpoints
     {
         routes.MapGet("/config", (RequestDelegate)(context => Get(context, api)));
         routes.MapUnsafe(access, "PATCH", "/config",
-            context => Change(context, api, DynamicConfiguration.Patch, static (json, version) => new PatchConfig(json, version)));
+            context => Change(context, api, static (json, version) => new PatchConfig(json, version)));
         routes.MapUnsafe(access, "PUT", "/config",
-            context => Change(context, api, static (_, json) => json, static (json, version) => new ReplaceConfig(json, version)));
+            context => Change(context, api, static (json, version) => new ReplaceConfig(json, version)));
         // A POST, so that whoever leaves the last part of the path away changes nothing.
         routes.MapUnsafe(access, "POST", "/config/check", context =>
-            Change(context, api, DynamicConfiguration.Patch, static (json, version) => new PatchConfig(json, version), isRehearsal: true));
+            Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true));
         routes.MapConfidential(access, "/config/history",
             context => Reply.Json(context, 200, PythonJsonWriter.ToBytes(api.View.State, ConfigHistoryDocument.Write)));
         byte[] schema = SchemaDocument.Build();
@@ -49,7 +49,7 @@ internal static class ConfigEndpoints
     /// Checks and proposes a change, or, as a rehearsal, answers what it would come to: by the same checks, on a copy of the state that is thrown away.
     /// </summary>
     private static async Task Change(
-        HttpContext context, ApiContext api, Func<string, string, string?> resultOf, Func<string, long, Command> commandOf, bool isRehearsal = false)
+        HttpContext context, ApiContext api, Func<string, long, Command> commandOf, bool isRehearsal = false)
     {
         if (isRehearsal) RequestRecord.Omit(context);
         JsonBody body = await RequestBody.ReadObjectAsync(context, optional: isRehearsal);
@@ -63,6 +63,7 @@ internal static class ConfigEndpoints
             await Reply.Text(context, 412, "If-Match must be one version as ETag gave it, for example \"1234\".");
             return;
         }
+        await api.WaitForFirstLevelAsync(context.RequestAborted);
         ClusterState before = await api.ReadAsync(context.RequestAborted);
         // Also after a removal: what was written now would end with the first configuration of the next cluster.
         if (before.SystemIdentifier == 0)
@@ -71,14 +72,24 @@ internal static class ConfigEndpoints
             return;
         }
         Command command = commandOf(body.Text, expected);
-        if (resultOf(before.Config.Json, body.Text) is { } next
-            && UnsupportedSettings.Refusal(next, before.Config.Json, command is PatchConfig ? body.Text : null) is { } unsupported)
+        SettingMap held = before.Config.Settings.Document;
+        ConfigurationProblem? excess = SettingLimits.Check(body.Text, held);
+        string? after = command is PatchConfig && excess is null
+            ? DynamicConfiguration.Patch(before.Config.Json, body.Text, before.FeatureLevel)
+            : body.Text;
+        if (after is not null && (excess ?? SettingLimits.Check(after, held)) is { } tooLarge)
         {
-            await Reply.Text(context, 400, unsupported);
+            await Reply.Text(context, 400, tooLarge.Message);
             return;
         }
 
-        string? after = command is PatchConfig patch ? DynamicConfiguration.Patch(before.Config.Json, patch.PatchJson) : body.Text;
+        if (after is not null
+            && UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? body.Text : null) is { } unsupported)
+        {
+            await Reply.Text(context, 400, Brief(unsupported));
+            return;
+        }
+
         if (after is not null && before is { FeatureLevel: < ClusterStateMachine.StandbyClusterLevel, Settings.IsStandbyCluster: false }
             && DynamicConfiguration.ReadAccepted(after).IsStandbyCluster)
         {
@@ -88,14 +99,14 @@ internal static class ConfigEndpoints
 
         if (after is not null && (expected == 0 || expected == before.Config.Version) && SettingAdvice.Refusal(after) is { } wrong)
         {
-            await Reply.Text(context, 400, wrong);
+            await Reply.Text(context, 400, Brief(wrong));
             return;
         }
         // Versions only grow: one that is over will be refused for that, and whoever reads again gets another result to be judged.
         bool isLate = expected > 0 && expected < before.Config.Version;
         if (after is not null && !isLate && await api.Node.WhyRefusedAsync(after, before, context.RequestAborted) is { } reason)
         {
-            await Reply.Text(context, 400, reason);
+            await Reply.Text(context, 400, Brief(reason));
             return;
         }
 
@@ -113,8 +124,10 @@ internal static class ConfigEndpoints
             OutcomeCode.StaleVersion => 412,
             _ => 503,
         };
-        await Reply.Text(context, status, WhyRefused(outcome, after, state));
+        await Reply.Text(context, status, Brief(WhyRefused(outcome, after, state)));
     }
+
+    private static string Brief(string refusal) => ConfigurationProblem.Shorten(refusal, 16_000);
 
     private static (Outcome Outcome, ClusterState State) Rehearse(ClusterState before, Command command)
     {
@@ -135,7 +148,7 @@ internal static class ConfigEndpoints
     private static string[] Notes(ClusterState state)
     {
         string[] now = SettingNotices.OfNow(state) is { } note ? [note] : [];
-        return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Concat(now).Select(SettingNotices.ForHeader)];
+        return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported).Concat(now).Select(SettingNotices.ForHeader)];
     }
 
     private static void SetVersion(HttpContext context, long version) =>

@@ -27,7 +27,7 @@ public static partial class ClusterStateMachine
     private static Outcome Patch(ApplyContext context, PatchConfig c)
     {
         if (CheckVersion(context, c.ExpectedVersion) is { } refusal) return refusal;
-        string? merged = DynamicConfiguration.Patch(context.State.Config.Json, c.PatchJson);
+        string? merged = DynamicConfiguration.Patch(context.State.Config.Json, c.PatchJson, context.State.FeatureLevel);
         if (merged is null) return context.Reject(OutcomeCode.InvalidConfiguration, Why.PatchIsNoObject.Of());
         return SetConfig(context, merged, c.PatchJson, "config.patch");
     }
@@ -45,6 +45,9 @@ public static partial class ClusterStateMachine
 
     private static Outcome SetConfig(ApplyContext context, string json, string change, string rule)
     {
+        // The API checks this too, but concurrent patches can exceed the limits together.
+        if (context.State.FeatureLevel >= SettingLimits.Level && SettingLimits.Check(json, context.State.Config.Settings.Document) is not null)
+            return context.Reject(OutcomeCode.InvalidConfiguration, Why.ConfigurationInvalid.Of(["size OutOfRange"]));
         if (ConfigProblem(context.State, json, context.State.FeatureLevel) is { } problem) return context.Reject(OutcomeCode.InvalidConfiguration, problem);
         if (json == context.State.Config.Json) return context.Accept();
         DynamicConfiguration next = DynamicConfiguration.ReadAccepted(json);

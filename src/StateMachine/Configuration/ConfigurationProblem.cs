@@ -36,6 +36,21 @@ public enum ConfigurationProblemKind
 public sealed record ConfigurationProblem(
     string Path, string Message, ConfigurationProblemKind Kind, int Line = 0, string? Source = null)
 {
+    /// <summary>The number of problems that a report shows.</summary>
+    public const int MaxReported = 100;
+
+    /// <summary>The problems for a report: limited in number and length, with a last entry if some were left out.</summary>
+    public static IReadOnlyList<ConfigurationProblem> Bounded(IEnumerable<ConfigurationProblem> problems) =>
+    [
+        .. problems.Take(MaxReported + 1).Select(static (problem, index) => index < MaxReported
+            ? problem with { Path = Shorten(problem.Path, 200), Message = Shorten(problem.Message) }
+            : new("", $"only the first {MaxReported} problems are shown; correct them and check again", problem.Kind)),
+    ];
+
+    /// <summary>Cuts the middle out of a long text. A message usually has the quoted input there, and the advice at its end.</summary>
+    public static string Shorten(string text, int length = 1000) =>
+        text.Length <= length ? text : $"{text[..(length / 2)]} ... {text[^(length / 2)..]}";
+
     /// <summary>All problems in one line.</summary>
     public static string Join(IEnumerable<ConfigurationProblem> problems) => string.Join("; ", problems.Select(static problem => problem.ToString()));
 

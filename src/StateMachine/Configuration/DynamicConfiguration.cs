@@ -162,18 +162,20 @@ public sealed record DynamicConfiguration
     /// <summary>
     /// The document after <c>PATCH /config</c>: maps merge, null removes. Both must be JSON objects; <c>null</c> when one is not.
     /// </summary>
-    public static string? Patch(string current, string patch)
+    public static string? Patch(string current, string patch, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
     {
         var ignored = new List<ConfigurationProblem>();
         return SettingJson.ParseObject(current, ignored) is { } old && SettingJson.ParseObject(patch, ignored) is { } change
-            ? SettingJson.Write(old.Merge(change))
+            ? SettingJson.Write(old.Merge(change, keepsNewSlots: featureLevel >= SettingLimits.Level))
             : null;
     }
 
     private static (DynamicConfiguration?, IReadOnlyList<ConfigurationProblem>) Parse(SettingMap document, List<ConfigurationProblem> problems,
         int featureLevel)
     {
-        new SettingValidator(DynamicConfigurationSchema.Root, SettingPlaces.Dynamic, problems).Validate(document);
+        // Below that level the stored outcome of a refused command lists every problem.
+        new SettingValidator(DynamicConfigurationSchema.Root, SettingPlaces.Dynamic, problems)
+        { FindsAll = featureLevel < ClusterStateMachine.GroundsLevel }.Validate(document);
         DynamicConfigurationRules.Check(document, problems, featureLevel: featureLevel);
         return problems.Count == 0 ? (From(document), problems) : (null, problems);
     }

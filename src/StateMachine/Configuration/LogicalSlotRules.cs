@@ -15,10 +15,10 @@ public static class LogicalSlotRules
     /// <param name="before">The configuration that holds, whose slots need not be judged again; null to judge all.</param>
     public static IEnumerable<ConfigurationProblem> Of(SettingMap asked, SettingMap whole, SettingMap? before) =>
         from section in DynamicConfigurationRules.SlotSections
-        from slot in asked.Section(section).Entries
-        where IsLogical(slot.Value) && !(before?.Section(section)[slot.Key] is { } held && SettingJson.Write(held) == SettingJson.Write(slot.Value))
         let why = WhyNot(whole)
         where why is not null
+        from slot in asked.Section(section).Entries
+        where IsLogical(slot.Value) && !(before?.Section(section)[slot.Key] is { } held && SettingJson.Write(held) == SettingJson.Write(slot.Value))
         select new ConfigurationProblem($"{section}.{slot.Key}", why, ConfigurationProblemKind.NotAllowedHere, slot.KeyLine, slot.Value.Source);
 
     /// <summary>

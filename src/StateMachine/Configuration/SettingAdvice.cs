@@ -27,7 +27,7 @@ public static class SettingAdvice
     /// <param name="json">The configuration as it is to be.</param>
     public static string? Refusal(string json)
     {
-        var problems = DynamicConfiguration.Validate(json);
+        var problems = ConfigurationProblem.Bounded(DynamicConfiguration.Validate(json));
         return problems.Count == 0 ? null : string.Join("; ", problems.Select(static problem => For(DynamicConfigurationSchema.Root, problem)));
     }
 

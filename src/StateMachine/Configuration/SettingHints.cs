@@ -71,6 +71,7 @@ public static class SettingHints
 
     /// <summary>The known word that a misspelt one probably meant; <c>null</c> when none is near enough.</summary>
     public static string? Nearest(string word, IEnumerable<string> known) => known
+        .Where(k => Math.Abs(k.Length - word.Length) <= 3)
         .Select(k => (Key: k, Distance: Distance(k, word)))
         .Where(c => c.Distance <= Math.Max(1, Math.Min(3, word.Length / 3)))
         .OrderBy(c => c.Distance).ThenBy(c => c.Key, StringComparer.Ordinal)

@@ -5,6 +5,11 @@ namespace Patroni.Raft.StateMachine.Configuration;
 /// <summary>Checks a tree against a schema and collects every problem, each with its path and line.</summary>
 public sealed class SettingValidator(SettingSchema root, SettingPlaces place, ICollection<ConfigurationProblem> problems)
 {
+    /// <summary>Whether to go on after more problems than a report shows. The hint for each unknown key is expensive.</summary>
+    public bool FindsAll { get; init; }
+
+    private bool HasEnough => !FindsAll && problems.Count > ConfigurationProblem.MaxReported;
+
     /// <summary>Checks a whole document.</summary>
     public void Validate(SettingMap document) => Map(root, document, "", place);
 
@@ -31,7 +36,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
             case SettingType.Map when schema.ScalarToo && value is SettingScalar:
                 break;
             case SettingType.List when value is SettingList list:
-                for (var i = 0; i < list.Items.Length; i++)
+                for (var i = 0; i < list.Items.Length && !HasEnough; i++)
                 {
                     Check(schema.Item!, list.Items[i], $"{path}[{i}]", place);
                 }
@@ -51,6 +56,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
     {
         foreach (var entry in map.Entries)
         {
+            if (HasEnough) return;
             var at = path.Length == 0 ? entry.Key : path + "." + entry.Key;
             var child = schema.Child(entry.Key, entry.Value);
             if (child is null)

@@ -127,20 +127,40 @@ public sealed record SettingMap(ImmutableArray<SettingEntry> Entries, int Line =
     /// Deep merge: maps merge key by key, anything else in <paramref name="over"/> replaces, null removes -
     /// the rule of Patroni's PATCH /config and of its configuration directories.
     /// </summary>
-    public SettingMap Merge(SettingMap over)
+    /// <param name="over">The changes.</param>
+    /// <param name="keepsNewSlots">Whether a null in a slots section that is new declares a physical slot, as in Patroni.</param>
+    public SettingMap Merge(SettingMap over, bool keepsNewSlots = true) => Merge(over, keepsNewSlots, keepsNulls: false);
+
+    // Must stay linear: Apply runs it on every node, and lease renewals wait behind it.
+    private SettingMap Merge(SettingMap over, bool keepsNewSlots, bool keepsNulls)
     {
-        var result = this;
-        foreach (var entry in over.Entries)
+        if (over.Entries.IsEmpty) return this;
+        List<SettingEntry?> merged = [.. Entries];
+        var positions = new Dictionary<string, int>(Entries.Length, StringComparer.Ordinal);
+        for (var i = 0; i < Entries.Length; i++) positions.TryAdd(Entries[i].Key, i);
+        foreach (var (key, change, _) in over.Entries)
         {
-            result = entry.Value switch
+            var old = positions.TryGetValue(key, out var at) ? merged[at] : null;
+            SettingValue? value = change switch
             {
-                SettingNull => result.Without(entry.Key),
+                SettingNull when !keepsNulls => null,
+                SettingMap map when old?.Value is SettingMap below => below.Merge(map, keepsNewSlots),
                 // A patch into nothing is merged into an empty map, so that its own nulls do not become values.
-                SettingMap map => result.With(entry.Key, (result[entry.Key] as SettingMap ?? (map with { Entries = [] })).Merge(map)),
-                _ => result.With(entry.Key, entry.Value),
+                SettingMap map => (map with { Entries = [] })
+                    .Merge(map, keepsNewSlots, keepsNewSlots && DynamicConfigurationRules.SlotSections.Contains(key)),
+                _ => change,
             };
+            if (old is { } entry)
+            {
+                merged[at] = value is null ? null : entry with { Value = value };
+            }
+            else if (value is not null)
+            {
+                positions[key] = merged.Count;
+                merged.Add(new(key, value, value.Line));
+            }
         }
 
-        return result;
+        return this with { Entries = [.. merged.OfType<SettingEntry>()] };
     }
 }

@@ -49,6 +49,9 @@ internal sealed class InMemoryNode : INode
     /// <summary>What the rest of the cluster does when a command was applied.</summary>
     public Action<Command>? Reaction { get; set; }
 
+    /// <summary>What the rest of the cluster does when a request begins to wait for a state.</summary>
+    public Action? Waiting { get; set; }
+
     public List<string> Operations { get; } = [];
 
     public OperationResult NextResult { get; set; } = new(true, "restarted successfully");
@@ -110,6 +113,7 @@ internal sealed class InMemoryNode : INode
 
     public async Task<ClusterState?> WaitForAsync(Func<ClusterState, bool> condition, TimeSpan timeout, CancellationToken cancellation)
     {
+        Waiting?.Invoke();
         var done = new TaskCompletionSource<ClusterState?>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (gate)
         {
