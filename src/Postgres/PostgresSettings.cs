@@ -60,6 +60,8 @@ public sealed record PostgresSettings
     public RoleSettings AsPrimary { get; init; } = RoleSettings.None;
     /// <summary>What holds only on a replica.</summary>
     public RoleSettings AsReplica { get; init; } = RoleSettings.None;
+    /// <summary>What the agent puts in place of <see cref="AsReplica"/> while the node leads a standby cluster; null for no difference.</summary>
+    public RoleSettings? AsStandbyLeader { get; init; }
     /// <summary><c>postgresql.custom_conf</c>: included instead of postgresql.base.conf.</summary>
     public string? CustomConf { get; init; }
     /// <summary><c>postgresql.config_dir</c>; null is the data directory.</summary>

@@ -46,6 +46,7 @@ public static class AgentSettings
             PgIdent = effective.PgIdent ?? [],
             AsPrimary = effective.AsPrimary,
             AsReplica = effective.AsReplica,
+            AsStandbyLeader = EffectivePostgres.OfStandbyLeader(effective.Document),
             CustomConf = local.CustomConf,
             UseSlots = effective.UseSlots,
             GuardsFeeds = dynamic.CopiesLogicalSlots,

@@ -20,7 +20,7 @@ public static class ConfigurationLockout
         if (node.Postgresql is null || DynamicConfiguration.Parse(configJson).Configuration is not { } after) return null;
         int version = before.Members.Values.Select(static member => member.Report.ServerVersion / 10_000).DefaultIfEmpty().Max();
         int dataNodes = before.Peers.Values.Count(static peer => peer.Kind == PeerKind.Data);
-        foreach (string key in new[] { "pg_hba", "pg_hba_primary", "pg_hba_replica" })
+        foreach (string key in new[] { "pg_hba", "pg_hba_primary", "pg_hba_replica", "pg_hba_standby_leader" })
         {
             if (SettingReader.Texts(after.Postgresql.Document[key]) is not { Count: > 0 } list) continue;
             if (SettingReader.Texts(before.Settings.Postgresql.Document[key]) is { } old && old.SequenceEqual(list)) continue;
@@ -29,11 +29,11 @@ public static class ConfigurationLockout
             string? reason = HbaLockout.WhyLockedOut(settings, version)
                 // Replicas stream from a replica only where they are told to.
                 ?? (dataNodes > 1 && key != "pg_hba_replica" ? HbaLockout.WhyNoReplication(settings) : null)
-                ?? (dataNodes > 1 && key != "pg_hba_replica" && after.CopiesLogicalSlots ? HbaLockout.WhyNoCopies(settings, version) : null);
+                ?? (dataNodes > 1 && key is "pg_hba" or "pg_hba_primary" && after.CopiesLogicalSlots ? HbaLockout.WhyNoCopies(settings, version) : null);
             string? named = reason?.Replace("postgresql.pg_hba", "postgresql." + key, StringComparison.Ordinal);
             if (named is not null) return $"{named}; the configuration is left as it is";
         }
-        foreach (string key in new[] { "pg_ident", "pg_ident_primary", "pg_ident_replica" })
+        foreach (string key in new[] { "pg_ident", "pg_ident_primary", "pg_ident_replica", "pg_ident_standby_leader" })
         {
             if (SettingReader.Texts(after.Postgresql.Document[key]) is not { Count: > 0 } list) continue;
             if (SettingReader.Texts(before.Settings.Postgresql.Document[key]) is { } old && old.SequenceEqual(list)) continue;

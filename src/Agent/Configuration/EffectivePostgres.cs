@@ -169,11 +169,19 @@ public sealed record EffectivePostgres
         return result.ToImmutable();
     }
 
+    /// <summary>What holds on the leader of a standby cluster; null when the section has no key for that role.</summary>
+    internal static RoleSettings? OfStandbyLeader(SettingMap section) =>
+        section.Entries.Any(static entry => entry.Key.EndsWith(PostgresqlSchema.StandbyLeader, StringComparison.Ordinal))
+            ? InRole(section, PostgresqlSchema.StandbyLeader)
+            : null;
+
     /// <summary>What a <c>postgresql</c> section sets for one role alone.</summary>
     internal static RoleSettings InRole(SettingMap section, string role)
     {
-        var parameters = ServerParameters.Of(Texts(section.Section("parameters_" + role)).Where(static p => !PostgresqlSchema.IsOfEveryRole(p.Key)));
-        var (hba, ident) = (Lines(section["pg_hba_" + role]) ?? [], Lines(section["pg_ident_" + role]) ?? []);
+        // A standby leader takes the replica's key where it has none of its own.
+        string Key(string prefix) => prefix + (role == PostgresqlSchema.StandbyLeader && section[prefix + role] is null ? "replica" : role);
+        var parameters = ServerParameters.Of(Texts(section.Section(Key("parameters_"))).Where(static p => !PostgresqlSchema.IsOfEveryRole(p.Key)));
+        var (hba, ident) = (Lines(section[Key("pg_hba_")]) ?? [], Lines(section[Key("pg_ident_")]) ?? []);
         return parameters.IsEmpty && hba.IsEmpty && ident.IsEmpty
             ? RoleSettings.None
             : new RoleSettings { Parameters = parameters, PgHba = hba, PgIdent = ident };

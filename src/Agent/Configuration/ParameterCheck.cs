@@ -171,17 +171,19 @@ public static class ParameterCheck
     /// <summary>The sets of parameters that PostgreSQL may get, by the part of the section that makes them differ.</summary>
     private static Dictionary<string, ImmutableSortedDictionary<string, string>> Of(DynamicPostgres section) =>
         Of(section.Parameters.SetItems(section.RecoveryConf),
-            EffectivePostgres.InRole(section.Document, "primary"), EffectivePostgres.InRole(section.Document, "replica"));
+            EffectivePostgres.InRole(section.Document, "primary"), EffectivePostgres.InRole(section.Document, "replica"),
+            EffectivePostgres.OfStandbyLeader(section.Document));
 
     private static Dictionary<string, ImmutableSortedDictionary<string, string>> Of(PostgresSettings settings) =>
-        Of(settings.Parameters.SetItems(settings.RecoveryConf), settings.AsPrimary, settings.AsReplica);
+        Of(settings.Parameters.SetItems(settings.RecoveryConf), settings.AsPrimary, settings.AsReplica, settings.AsStandbyLeader);
 
     private static Dictionary<string, ImmutableSortedDictionary<string, string>> Of(
-        ImmutableSortedDictionary<string, string> common, RoleSettings primary, RoleSettings replica)
+        ImmutableSortedDictionary<string, string> common, RoleSettings primary, RoleSettings replica, RoleSettings? standbyLeader)
     {
         Dictionary<string, ImmutableSortedDictionary<string, string>> sets = new() { [InEveryRole] = common };
         if (!primary.Parameters.IsEmpty) sets["parameters_primary"] = common.SetItems(primary.Parameters);
         if (!replica.Parameters.IsEmpty) sets["parameters_replica"] = common.SetItems(replica.Parameters);
+        if (standbyLeader is not null) sets["parameters_standby_leader"] = common.SetItems(standbyLeader.Parameters);
         return sets;
     }
 

@@ -30,6 +30,7 @@ internal sealed partial class ConfigurationKeeper
     private string settingsTold = "";
     private long userFilesDueMs;
     private int watchesUserFiles;
+    private bool isStandbyLeader;
 
     public ConfigurationKeeper(Voter voter, LocalInstance instance, ILogger log)
     {
@@ -63,6 +64,12 @@ internal sealed partial class ConfigurationKeeper
     {
         NodeConfiguration node = voter.Configuration.Current;
         if (!ReferenceEquals(node, file.Read)) file = (node, file.Number + 1);
+        if (isStandbyLeader != (state.IsStandbyCluster && state.Leader == voter.Self))
+        {
+            // PostgreSQL stays in recovery, so nothing else would give it the settings of the new role.
+            isStandbyLeader = !isStandbyLeader;
+            if (instance.Settings.AsStandbyLeader is not null) TakeAgain();
+        }
         WatchUserFiles();
         commands.Look(node, instance.Settings);
         return new(state, file.Number, seen.Server, seen.Data, BootClock.NowMs)
@@ -86,6 +93,7 @@ internal sealed partial class ConfigurationKeeper
         if (failure.Length == 0)
             foreach (string notice in state.Settings.Notices) LogConfigurationNotice(notice);
         PostgresSettings settings = AgentSettings.ForPostgres(file.Read, state.Settings);
+        if (isStandbyLeader && settings.AsStandbyLeader is { } leading) settings = settings with { AsReplica = leading };
         Change(settings with { CopiesLogicalSlots = settings.CopiesLogicalSlots || order.KeepsCopying });
         if (data is PresentData) copy.Write(instance.Settings.DataDir, state.Config.Json);
         if (instance.Configuration.HbaProblem is { } refused) LogConfiguration(refused);

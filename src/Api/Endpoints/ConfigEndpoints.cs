@@ -84,7 +84,8 @@ internal static class ConfigEndpoints
         }
 
         if (after is not null
-            && UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? body.Text : null) is { } unsupported)
+            && (UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? body.Text : null)
+                ?? UnsupportedSettings.RefusalDuringUpgrade(after, held, before.FeatureLevel)) is { } unsupported)
         {
             await Reply.Text(context, 400, Brief(unsupported));
             return;

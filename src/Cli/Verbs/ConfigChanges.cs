@@ -9,8 +9,6 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <param name="Pairs">Single values, PATH=VALUE.</param>
 internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyList<string> Pairs)
 {
-    private const string Parameters = "postgresql.parameters.";
-
     /// <summary>Nothing was asked for: an editor it is.</summary>
     public bool IsEmpty => Replace is null && Apply is null && Pairs.Count == 0;
 
@@ -52,7 +50,7 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
 
     // Names of parameters may hold dots (extensions' settings), so everything behind postgresql.parameters. is one name.
     private static IEnumerable<string> PathOf(string path) =>
-        path.StartsWith(Parameters, StringComparison.Ordinal) ? ["postgresql", "parameters", path[Parameters.Length..]] : path.Split('.');
+        path.StartsWith("postgresql.parameters", StringComparison.Ordinal) ? path.Split('.', 3) : path.Split('.');
 
     // Null removes; a map that becomes empty by that goes too, as in patronictl.
     private static SettingMap Set(SettingMap map, ReadOnlySpan<string> path, SettingValue value)

@@ -50,7 +50,13 @@ public static class PostgresqlSchema
             "version", "help"];
 
     /// <summary>Roles that may have parameters, pg_hba and pg_ident of their own.</summary>
-    public static ImmutableArray<string> Roles { get; } = ["primary", "replica"];
+    public static ImmutableArray<string> Roles { get; } = ["primary", "replica", StandbyLeader];
+
+    /// <summary>The role of the leader of a standby cluster, as the suffix of its keys.</summary>
+    public const string StandbyLeader = "standby_leader";
+
+    /// <summary>The feature level from which every member applies the keys of <see cref="StandbyLeader"/>.</summary>
+    public const int StandbyLeaderLevel = 7;
 
     /// <summary>
     /// Whether a parameter must be the same whatever the role: what the command line sets would ask for a restart at every promotion, and by the others the
@@ -151,9 +157,6 @@ public static class PostgresqlSchema
             Of("pg_hba_" + role, SettingType.TextList, $"Lines instead of 'pg_hba' while the node is {role}."),
             Of("pg_ident_" + role, SettingType.TextList, $"Lines instead of 'pg_ident' while the node is {role}."),
         }),
-        UserMap("parameters_standby_leader", "Parameters of the leader of a standby cluster alone (Patroni 4.2): it has those of a replica.", from: null),
-        Of("pg_hba_standby_leader", SettingType.TextList, "Lines of pg_hba.conf of the leader of a standby cluster alone (Patroni 4.2): it has those of a replica.", from: null),
-        Of("pg_ident_standby_leader", SettingType.TextList, "Lines of pg_ident.conf of the leader of a standby cluster alone (Patroni 4.2): it has those of a replica.", from: null),
         Of("pg_hba", SettingType.TextList, "Lines of pg_hba.conf."),
         Of("pg_ident", SettingType.TextList, "Lines of pg_ident.conf."),
         Of("custom_conf", SettingType.Text, "File to include instead of postgresql.base.conf.", "", Local),

@@ -23,6 +23,17 @@ public sealed class StandbyClusterTests
                 new JsonObject { ["slots"] = new JsonObject { ["second"] = new JsonObject { ["type"] = "physical" } } })).Status);
         await second.ReceivesAsync(first);
 
+        Assert.Equal(400, (await second.PatchConfigAsync(
+            JsonNode.Parse("""{"postgresql": {"parameters_standby_leader": {"work_mem": "much"}}}""")!.AsObject())).Status);
+        await second.ConfigureAsync("""
+            {"postgresql": {
+              "parameters_replica": {"work_mem": "5MB"}, "parameters_standby_leader": {"work_mem": "6MB"},
+              "pg_ident": ["others a b"], "pg_ident_standby_leader": ["leading a b"],
+              "pg_hba": ["local all all trust", "host all,replication all 127.0.0.1/32 md5"],
+              "pg_hba_standby_leader": ["local leading all reject", "local all all trust", "host all,replication all 127.0.0.1/32 md5"]}}
+            """);
+        await SettingsFollowRolesAsync(second);
+
         leader.Crash();
         await Wait.UntilAsync("another standby leader", async () => await second.StandbyLeaderAsync() != leader);
         await second.ReceivesAsync(first);
@@ -41,6 +52,7 @@ public sealed class StandbyClusterTests
         });
         await second.FollowsAsync();
         await second.ReceivesAsync(first);
+        await SettingsFollowRolesAsync(second);
 
         // The remote timeline rises under their feet.
         TestNode old = await first.PrimaryAsync(), target = await first.ReplicaAsync();
@@ -68,6 +80,19 @@ public sealed class StandbyClusterTests
         await second.ConfigureAsync("""{"standby_cluster": null}""");
         await second.WholeAsync();
         Assert.DoesNotContain("went back in time", (await promoted.GetAsync("/events?limit=1000")).Body, StringComparison.Ordinal);
+    });
+
+    private static Task SettingsFollowRolesAsync(TestCluster site) => Wait.UntilAsync("each member to have the settings of its role", async () =>
+    {
+        TestNode leader = await site.StandbyLeaderAsync();
+        foreach (TestNode node in site.DataNodes)
+        {
+            object? found = await node.TrySqlAsync("""
+                SELECT concat_ws(' ', current_setting('work_mem'), pg_read_file('pg_hba.conf') ~ 'leading', pg_read_file('pg_ident.conf') ~ 'leading')
+                """);
+            if (found as string != (node == leader ? "6MB t t" : "5MB f f")) return false;
+        }
+        return true;
     });
 
     /// <summary>The first site fails over only when it is told to: else the second may have more than its next primary, and is rewound.</summary>

@@ -126,14 +126,14 @@ public sealed class ConfigEndpointTests
 
     [Theory]
     [InlineData("""{"postgresql":{"pg_hba_standby_leader":["local all all peer"]}}""", "postgresql.pg_hba_standby_leader")]
-    public async Task What_is_not_built_is_refused_by_name_and_changes_nothing(string body, string key)
+    public async Task Standby_leader_settings_are_refused_until_all_members_are_upgraded(string body, string key)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
         foreach (string method in (string[])["PATCH", "PUT"])
         {
             (int status, string text) = await api.SendAsync(method, "/config", body);
             Assert.Equal(400, status);
-            Assert.StartsWith($"{key}: is not in this version", text);
+            Assert.StartsWith($"{key}: needs feature level 7", text);
         }
         Assert.Equal((200, RecordedCluster.Config), await api.SendAsync("GET", "/config"));
     }
@@ -146,7 +146,7 @@ public sealed class ConfigEndpointTests
         api.Node.Do(new ReplaceConfig(asked, 0));
         Assert.Equal(200, (await api.SendAsync("PATCH", "/config", """{"ttl":30}""")).Status);
         Assert.Equal(200, (await api.SendAsync("PUT", "/config", asked)).Status);
-        Assert.Equal(400, (await api.SendAsync("PATCH", "/config", """{"postgresql":{"pg_hba_standby_leader":["local all all peer"]}}""")).Status);
+        Assert.Equal(400, (await api.SendAsync("PATCH", "/config", """{"postgresql":{"pg_hba_standby_leader":["local all all trust"]}}""")).Status);
         Assert.Equal((200, """{"ttl": 20, "postgresql": {}}"""), await api.SendAsync("PATCH", "/config", """{"postgresql":{"pg_hba_standby_leader":null}}"""));
     }
 

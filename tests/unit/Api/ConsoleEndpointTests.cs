@@ -130,7 +130,7 @@ public sealed partial class ConsoleEndpointTests
         Assert.Equal(["quorum"], keys["synchronous_mode"]!["values"]!.AsArray().Select(static value => (string)value!));
         Assert.Equal("integer", (string?)keys["postgresql"]!["keys"]!["parameters"]!["keys"]!["max_connections"]!["type"]);
         Assert.Null(keys["master_start_timeout"]);
-        foreach (string absent in (string[])["data_dir", "pg_hba_standby_leader"]) Assert.Null(keys["postgresql"]!["keys"]![absent]);
+        foreach (string absent in (string[])["data_dir", "bin_dir"]) Assert.Null(keys["postgresql"]!["keys"]![absent]);
     }
 
     [Fact]

@@ -129,16 +129,16 @@ public sealed class MigrateTests : IDisposable
             retry_timeout: 10
             pause: true
             maximum_lag_on_failover: much
-            postgresql: {use_slots: true, pg_hba_standby_leader: [local all all peer], parameters: {port: 1, work_mem: 8MB}}
+            postgresql: {use_slots: true, pg_hba_witness: [local all all peer], parameters: {port: 1, work_mem: 8MB}}
             """));
         Assert.Equal(2, report.Refused.Count);
-        Assert.Contains(report.Refused, static line => line.Contains("pg_hba_standby_leader", StringComparison.Ordinal));
+        Assert.Contains(report.Refused, static line => line.Contains("pg_hba_witness", StringComparison.Ordinal));
         Assert.Contains(report.Refused, static line => line.Contains("maximum_lag_on_failover", StringComparison.Ordinal));
         Assert.Contains(report.Changed, static line => line.Contains(": pause ", StringComparison.Ordinal));
         Assert.Contains(report.Changed, static line => line.Contains(": ttl is not set, and then 10 s instead of Patroni's 30 s", StringComparison.Ordinal));
         Assert.Equal(["loop_wait", "retry_timeout", "postgresql.use_slots"], report.Unaffected.Take(3).Select(static path => path[(path.IndexOf('.') + 1)..]));
         Assert.DoesNotContain(report.Unaffected,
-            static path => path.Contains("pg_hba_standby_leader", StringComparison.Ordinal) || path.EndsWith("pause", StringComparison.Ordinal));
+            static path => path.Contains("pg_hba_witness", StringComparison.Ordinal) || path.EndsWith("pause", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -225,10 +225,10 @@ public sealed class MigrateTests : IDisposable
     {
         await using var api = await FakeApi.StartAsync();
         string old = fixture.Write(Before + "citus: {group: 0}\n" + After, "old.yml"),
-            dynamic = fixture.Write("ttl: 30\npostgresql: {pg_hba_standby_leader: [local all all peer]}\n", "dynamic.yml");
+            dynamic = fixture.Write("ttl: 30\npostgresql: {pg_hba_witness: [local all all peer]}\n", "dynamic.yml");
         (int code, string output, _) = await api.RunAsync($"migrate --check {old} --dcs {dynamic} -o {fixture.Directory}/new.yml");
         Assert.Equal(1, code);
-        Assert.Contains($"{dynamic}:2: postgresql.pg_hba_standby_leader", output);
+        Assert.Contains($"{dynamic}:2: postgresql.pg_hba_witness", output);
     }
 
     /// <summary>Neither may a voter forget its votes while the group goes on, nor a PostgreSQL run on that nobody would end.</summary>

@@ -357,8 +357,6 @@ public sealed class ConfigurationLoaderTests : IDisposable
     [InlineData("name=__patroni_strict_sync_replica_placeholder__", "name")]
     [InlineData("bootstrap.dcs={standby_cluster: {port: 5432}}", "bootstrap.dcs.standby_cluster.host")]
     [InlineData("bootstrap.dcs={slots: {s: {type: logical, database: d, plugin: p}}}", "bootstrap.dcs.slots.s")]
-    [InlineData("bootstrap.dcs={postgresql: {parameters_standby_leader: {work_mem: 1MB}}}", "bootstrap.dcs.postgresql.parameters_standby_leader")]
-    [InlineData("postgresql.pg_hba_standby_leader=[local all all peer]", "postgresql.pg_hba_standby_leader")]
     [InlineData("citus={group: 0, database: c}", "citus")]
     public void Values_that_cannot_go_together_are_refused_with_their_key(string set, string path) =>
         Assert.Contains(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Problems, p => p.Path == path);

@@ -70,7 +70,7 @@ public sealed class ConfigurationStoreTests : IDisposable
     [Theory]
     [InlineData("{\"ttl\": 20")]
     [InlineData("{\"ttl\": -1}")]
-    [InlineData("{\"postgresql\": {\"pg_hba_standby_leader\": [\"local all all peer\"]}}")]
+    [InlineData("{\"slots\": {\"a\": {\"type\": \"logical\", \"database\": \"d\", \"plugin\": \"p\"}}}")]
     [InlineData("")]
     public void A_broken_cache_is_reported_and_not_used(string text)
     {

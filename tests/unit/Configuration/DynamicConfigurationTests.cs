@@ -103,8 +103,6 @@ public sealed class DynamicConfigurationTests
 
     [Theory]
     [InlineData("""{"slots": {"a": {"type": "logical", "database": "d", "plugin": "pgoutput"}}}""", "slots.a")]
-    [InlineData("""{"postgresql": {"parameters_standby_leader": {"work_mem": "1MB"}}}""", "postgresql.parameters_standby_leader")]
-    [InlineData("""{"postgresql": {"pg_hba_standby_leader": ["local all all peer"]}}""", "postgresql.pg_hba_standby_leader")]
     public void What_is_not_built_yet_is_refused_by_name_unless_it_stands_there_already(string json, string path)
     {
         Assert.StartsWith(path + ":", UnsupportedSettings.Refusal(json, "{}"));

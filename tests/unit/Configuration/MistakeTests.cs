@@ -138,9 +138,9 @@ public sealed class MistakeTests : IDisposable
     [Fact]
     public void What_is_refused_is_not_said_to_be_accepted()
     {
-        var result = fixture.Load(ConfigurationFixture.Minimal, set: ["bootstrap.dcs.postgresql.parameters_standby_leader={work_mem: 8MB}"]);
-        Assert.Equal("bootstrap.dcs.postgresql.parameters_standby_leader", Assert.Single(result.Problems).Path);
-        Assert.DoesNotContain(result.Notices, static notice => notice.Contains("parameters_standby_leader", StringComparison.Ordinal));
+        var result = fixture.Load(ConfigurationFixture.Minimal, set: ["bootstrap.dcs.slots.feed={type: logical, database: d, plugin: p}"]);
+        Assert.Equal("bootstrap.dcs.slots.feed", Assert.Single(result.Problems).Path);
+        Assert.DoesNotContain(result.Notices, static notice => notice.Contains("slots.feed", StringComparison.Ordinal));
     }
 
     [Theory]

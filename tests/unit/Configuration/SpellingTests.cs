@@ -57,7 +57,6 @@ public sealed class SpellingTests : IDisposable
     [InlineData("log.dateformat=%Y-%Q", "%Q")]
     [InlineData("log.mode=644", "leading 0")]
     [InlineData("log.loggers={patroni.ha: LOUD}", "DEBUG")]
-    [InlineData("postgresql.pg_hba_standby_leader=[local all all peer]", "not in this version")]
     public void Refused_with_what_to_write(string set, string hint)
     {
         ConfigurationProblem problem = Assert.Single(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Problems);
