@@ -36,7 +36,7 @@ public sealed record ClientConfiguration
         var variables = EnvironmentVariables.Read(environment, problems, new List<string>());
         if (document is null || problems.Count > 0)
         {
-            return (null, problems);
+            return (null, ConfigurationProblem.Bounded(problems));
         }
 
         var nodes = document.Section(ClusterFile.NodesKey).Entries.Select(e => e.Value).OfType<SettingMap>().ToList();

@@ -10,8 +10,6 @@ public static class ConfigurationFiles
     /// </summary>
     public const int MaxValues = 100_000;
 
-    private const int MaxBytes = 16 * 1024 * 1024;
-
     /// <summary>Reads a file or directory; <c>null</c> with problems when it cannot be read.</summary>
     public static SettingMap? Read(string path, ICollection<ConfigurationProblem> problems)
     {
@@ -42,11 +40,16 @@ public static class ConfigurationFiles
         return parts.Contains(null) ? null : parts.Aggregate(SettingMap.Empty with { Source = path }, (all, part) => all.Merge(part!));
     }
 
-    /// <summary>Parses text that is JSON when it looks like it, else YAML.</summary>
-    public static SettingMap? Parse(string text, string source, ICollection<ConfigurationProblem> problems)
+    /// <summary>Parses text that is JSON when it looks like it, else YAML. Top-level <c>x-</c> keys hold anchors and are left out.</summary>
+    public static SettingMap? Parse(string text, string source, ICollection<ConfigurationProblem> problems) =>
+        ParseDocument(text, source, problems) is { } map
+            ? map with { Entries = map.Entries.RemoveAll(static entry => entry.Key.StartsWith("x-", StringComparison.Ordinal)) }
+            : null;
+
+    private static SettingMap? ParseDocument(string text, string source, ICollection<ConfigurationProblem> problems)
     {
         // JSON is nearly YAML, but not quite (tabs, surrogate escapes), and its errors are clearer from a JSON reader.
-        if (text.TrimStart() is not ['{', ..])
+        if (text.AsSpan().TrimStart() is not ['{', ..])
         {
             return YamlDocumentReader.Read(text, source, problems);
         }
@@ -77,13 +80,7 @@ public static class ConfigurationFiles
     {
         try
         {
-            if (ReadText(path) is { } text)
-            {
-                return Parse(text, path, problems);
-            }
-
-            problems.Add(new("", "is larger than 16 MiB; this is not a configuration file", ConfigurationProblemKind.Syntax, 0, path));
-            return null;
+            return ConfigurationText.Read(path, problems) is { } text ? Parse(text, path, problems) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -91,25 +88,5 @@ public static class ConfigurationFiles
             problems.Add(new("", message, ConfigurationProblemKind.Missing, 0, path));
             return null;
         }
-    }
-
-    /// <summary>The text; null when there is too much of it. What is read is counted, not what the file says it has: a pipe or a device says 0.</summary>
-    private static string? ReadText(string path)
-    {
-        using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
-        using var bytes = new MemoryStream();
-        var buffer = new byte[64 * 1024];
-        for (int read; (read = stream.Read(buffer)) > 0;)
-        {
-            bytes.Write(buffer, 0, read);
-            if (bytes.Length > MaxBytes)
-            {
-                return null;
-            }
-        }
-
-        bytes.Position = 0;
-        using var reader = new StreamReader(bytes, detectEncodingFromByteOrderMarks: true);
-        return reader.ReadToEnd();
     }
 }

@@ -50,7 +50,7 @@ public static class ConfigurationLoader
         var document = Merge(request, problems, notices, out var source);
         if (document is null || problems.Count > 0)
         {
-            return new(null, problems, notices);
+            return new(null, ConfigurationProblem.Bounded(problems), notices);
         }
 
         var schema = request.Witness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;
@@ -64,9 +64,11 @@ public static class ConfigurationLoader
 
         LocalConfigurationRules.Check(local, request.Witness, request.BaseDirectory, problems, notices);
         LocalNotices.Add(schema, local, notices);
+        notices = [.. notices.Take(ConfigurationProblem.MaxReported).Select(static notice => ConfigurationProblem.Shorten(notice))];
         if (problems.Count > 0)
         {
-            return new(null, [.. problems.Select(p => SettingAdvice.For(schema, p)).OrderBy(p => p.Line == 0 ? int.MaxValue : p.Line)], notices);
+            var shown = ConfigurationProblem.Bounded(problems.OrderBy(p => p.Line == 0 ? int.MaxValue : p.Line));
+            return new(null, [.. shown.Select(p => SettingAdvice.For(schema, p))], notices);
         }
 
         return new(NodeConfigurationReader.Read(local, request.Witness, source, request.BaseDirectory, [.. notices]), [], notices);
@@ -74,6 +76,12 @@ public static class ConfigurationLoader
 
     private static SettingMap? Merge(ConfigurationRequest request, List<ConfigurationProblem> problems, List<string> notices, out string source)
     {
+        foreach (var (name, value) in request.Environment)
+        {
+            if (name.StartsWith("PATRONI_", StringComparison.Ordinal) && value.Contains(ConfigurationText.Replacement))
+                problems.Add(ConfigurationText.Invalid("environment variable " + name, 0));
+        }
+
         var fromVariable = false;
         SettingMap? document;
         if (request.Path is { } path)

@@ -43,6 +43,10 @@ internal ref struct JsonDocumentReader
             var message = e.Message.Split(" LineNumber:")[0].TrimEnd('.');
             problems.Add(new("", "is not valid JSON: " + message, ConfigurationProblemKind.Syntax, (int)(e.LineNumber ?? 0) + 1, source));
         }
+        catch (InvalidOperationException)
+        {
+            problems.Add(new("", "is not valid JSON: a \\u escape is half of a surrogate pair", ConfigurationProblemKind.Syntax, reader.line, source));
+        }
 
         return null;
     }

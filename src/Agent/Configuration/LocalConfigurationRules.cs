@@ -49,7 +49,7 @@ internal static partial class LocalConfigurationRules
         Pooler(d.Section("pooler"), problems);
         OpenTelemetry(d.Section("opentelemetry"), problems);
         VipSettings.Check(d, problems, notices);
-        foreach (var sentence in TagSettings.Contradictions(d.Section("tags")))
+        foreach (var sentence in TagSettings.Contradictions(d.Section("tags")).Concat(TagSettings.Misspellings(d.Section("tags"))))
         {
             notices.Add(sentence);
         }
@@ -61,7 +61,8 @@ internal static partial class LocalConfigurationRules
 
     private static void Events(SettingMap hook, ICollection<ConfigurationProblem> problems)
     {
-        foreach (var type in (SettingReader.Texts(hook["events"]) ?? []).Where(static type => !EventHookSettings.KnownTypes.Contains(type)))
+        foreach (var type in (SettingReader.Texts(hook["events"]) ?? []).Where(static type => !EventHookSettings.KnownTypes.Contains(type))
+            .Take(ConfigurationProblem.MaxReported + 1))
         {
             Conflict(problems, "on_event.events", hook["events"], $"'{type}' is no type of event; "
                 + (SettingHints.Nearest(type, EventHookSettings.KnownTypes) is { } near

@@ -71,6 +71,17 @@ public sealed record TagSettings
         }
     }
 
+    /// <summary>A sentence for every tag of the user's own whose name is nearly that of a known tag.</summary>
+    public static IEnumerable<string> Misspellings(SettingMap tags)
+    {
+        string[] known = [.. LocalConfigurationSchema.Root.Known("tags")!.Children.Select(static tag => tag.Key)];
+        return from tag in tags.Entries.Take(SettingLimits.MaxKeys)
+               where !known.Contains(tag.Key)
+               let near = SettingHints.Nearest(tag.Key.ToLowerInvariant(), known)
+               where near is not null
+               select $"tags.{tag.Key} is not a known tag and has no effect on the agent; did you mean '{near}'?";
+    }
+
     private static (bool No, int Priority) Priority(SettingMap tags, string flag, string priority)
     {
         var number = (int)Math.Clamp(SettingReader.Integer(tags[priority]) ?? 1, int.MinValue, int.MaxValue);

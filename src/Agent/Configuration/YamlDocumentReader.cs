@@ -12,29 +12,30 @@ namespace Patroni.Raft.Agent.Configuration;
 /// </summary>
 internal static partial class YamlDocumentReader
 {
-    private const int MaxDepth = 64;
-
     private const string TextTag = "tag:yaml.org,2002:str";
 
-    // The parser counts the stream and the document as levels, too.
-    private const int DocumentLevels = 2;
+    // Explaining a mistake takes several times the memory of the text.
+    private const int LongestExplained = 1024 * 1024;
 
     /// <summary>Reads one document that must be a map; problems carry the line.</summary>
     public static SettingMap? Read(string text, string source, ICollection<ConfigurationProblem> problems)
     {
+        var parser = new Parser(new StringReader(text));
         try
         {
-            CheckDepth(text);
+            YamlLimits.Check(parser);
             var stream = new YamlStream();
             stream.Load(new StringReader(text));
-            if (stream.Documents.Count > 1)
+            // A --- with nothing after it begins an empty document.
+            var documents = stream.Documents.Where(static one => one.RootNode is not YamlScalarNode { Value: null or "" }).ToList();
+            if (documents.Count > 1)
             {
                 problems.Add(new("", "holds more than one YAML document", ConfigurationProblemKind.Syntax,
-                    Line(stream.Documents[1].RootNode), source));
+                    Line(documents[1].RootNode), source));
                 return null;
             }
 
-            var root = stream.Documents.Count == 0 ? new SettingNull(0, source) : new Expansion(text, source).Convert(stream.Documents[0].RootNode, 0);
+            var root = documents.Count == 0 ? new SettingNull(0, source) : new Expansion(text, source).Convert(documents[0].RootNode, 0);
             if (root is SettingMap map)
             {
                 return map;
@@ -48,33 +49,14 @@ internal static partial class YamlDocumentReader
         {
             var line = e is YamlException yaml ? (int)yaml.Start.Line : 0;
             // What is refused here, a limit, says all there is to say itself.
-            var mistake = e.GetType() == typeof(YamlException) ? null : YamlMistakes.Explain(text, e.Message, line, source);
+            var mistake = e.GetType() == typeof(YamlException) || text.Length > LongestExplained ? null
+                : YamlMistakes.Explain(text, e.Message, line, (int)(parser.Current?.End.Line ?? 0), source);
             problems.Add(
                 mistake ?? new("", "is not valid YAML: " + e.Message.TrimEnd('.').ReplaceLineEndings(" "), ConfigurationProblemKind.Syntax, line, source));
         }
 
         return null;
     }
-
-    /// <summary>
-    /// Refuses what is nested too deeply before a tree is made of it: making it takes a stack frame a level, and a stack that overflows ends the process
-    /// without a word.
-    /// </summary>
-    private static void CheckDepth(string text)
-    {
-        var parser = new Parser(new StringReader(text));
-        var depth = 0;
-        while (parser.MoveNext())
-        {
-            depth += parser.Current!.NestingIncrease;
-            if (depth > MaxDepth + DocumentLevels)
-            {
-                throw TooDeep(parser.Current.Start, parser.Current.End);
-            }
-        }
-    }
-
-    private static YamlException TooDeep(Mark start, Mark end) => new(start, end, $"values are nested deeper than {MaxDepth} levels");
 
     /// <summary>The values of one document, counted as they are made.</summary>
     private sealed class Expansion(string text, string source)
@@ -83,16 +65,14 @@ internal static partial class YamlDocumentReader
 
         public SettingValue Convert(YamlNode node, int depth)
         {
-            if (depth > MaxDepth)
+            if (depth > YamlLimits.MaxDepth)
             {
-                throw TooDeep(node.Start, node.End);
+                throw YamlLimits.TooDeep(node.Start, node.End);
             }
 
             if (++values > ConfigurationFiles.MaxValues)
             {
-                throw new YamlException(node.Start, node.End,
-                    $"there are more than {ConfigurationFiles.MaxValues} values, each counted as often as an alias (*name) repeats it; this is not a "
-                        + $"configuration");
+                throw YamlLimits.TooMany(node.Start, node.End);
             }
 
             return node switch
@@ -108,8 +88,8 @@ internal static partial class YamlDocumentReader
         private bool PrecedesHash(Mark end)
         {
             var rest = text.AsSpan((int)Math.Min(end.Index, text.Length));
-            rest = rest[..(rest.IndexOf('\n') is >= 0 and var next ? next : rest.Length)].TrimStart();
-            return rest is ['#', not (' ' or '\t' or '\r' or '#' or '!'), ..];
+            rest = rest.TrimStart(" \t");
+            return rest is ['#', not (' ' or '\t' or '\r' or '\n' or '#' or '!'), ..];
         }
 
         private SettingMap ConvertMap(YamlMappingNode map, int depth)

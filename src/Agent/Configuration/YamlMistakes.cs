@@ -14,8 +14,9 @@ internal static partial class YamlMistakes
     /// <param name="text">The document.</param>
     /// <param name="message">What the parser said.</param>
     /// <param name="line">Where it said so, from 1; 0 when it did not.</param>
+    /// <param name="parsed">The line up to which the parser had accepted the document.</param>
     /// <param name="source">Name of the document.</param>
-    public static ConfigurationProblem? Explain(string text, string message, int line, string source)
+    public static ConfigurationProblem? Explain(string text, string message, int line, int parsed, string source)
     {
         string[] lines = text.Split('\n');
         // The parser knows no place of an alias, and of a bracket only that the document ended.
@@ -25,8 +26,9 @@ internal static partial class YamlMistakes
         }
 
         line = Math.Min(line, lines.Length);
-        // It stops at a tab, or before it.
-        foreach (var at in new[] { line, line + 1 }.Where(at => at >= 1 && at <= lines.Length))
+        // It stops at a tab, or before it. When it names the tab itself, its line can be any earlier one.
+        var suspects = message.Contains(" tab ", StringComparison.Ordinal) ? Enumerable.Range(Math.Max(line, parsed), lines.Length) : [];
+        foreach (var at in suspects.Concat([line, line + 1]).Where(at => at >= 1 && at <= lines.Length))
         {
             if (lines[at - 1].AsSpan(0, Depth(lines[at - 1])).Contains('\t'))
             {

@@ -32,6 +32,13 @@ internal static class JsonSchemaDocument
             writer.WriteString("$schema", "http://json-schema.org/draft-07/schema#");
             writer.WriteString("title", title);
             writer.WriteString("type", "object");
+            if (hasNodes)
+            {
+                writer.WriteStartObject("patternProperties");
+                writer.WriteBoolean("^x-", true);
+                writer.WriteEndObject();
+            }
+
             WriteKeys(writer, root, place, hasNodes);
             writer.WriteEndObject();
         }

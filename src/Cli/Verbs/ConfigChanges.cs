@@ -44,8 +44,10 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
     public static SettingMap Read(string file, TextReader input)
     {
         var problems = new List<ConfigurationProblem>();
-        var read = file == "-" ? ConfigurationFiles.Parse(input.ReadToEnd(), "standard input", problems) : ConfigurationFiles.Read(file, problems);
-        return read ?? throw new CliException(string.Join('\n', problems));
+        var read = file != "-" ? ConfigurationFiles.Read(file, problems)
+            : ConfigurationText.Read(input, "standard input", problems) is { } text ? ConfigurationFiles.Parse(text, "standard input", problems)
+            : null;
+        return read ?? throw new CliException(string.Join('\n', ConfigurationProblem.Bounded(problems)));
     }
 
     // Names of parameters may hold dots (extensions' settings), so everything behind postgresql.parameters. is one name.

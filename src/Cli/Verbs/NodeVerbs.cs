@@ -144,7 +144,8 @@ internal static class NodeVerbs
     {
         var result = ConfigurationLoader.Load(request);
         return result.Configuration is { } read
-            ? (result with { Notices = [.. result.Notices, .. UserCommands.NotesOf(read)] }, [.. HostChecks.Check(read), .. further(read)])
+            ? (result with { Notices = [.. result.Notices, .. UserCommands.NotesOf(read)] },
+                ConfigurationProblem.Bounded([.. HostChecks.Check(read), .. further(read)]))
             : (result, result.Problems);
     }
 }
