@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using System.Reflection;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Completion;
@@ -58,7 +59,7 @@ public static class CommandLine
         client.AddTo(root);
         if (program == ProgramName.Product)
         {
-            NodeVerbs.AddTo(root, terminal);
+            NodeVerbs.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);
         }
@@ -176,25 +177,27 @@ internal sealed class ClientOptionSet
         root.Options.Add(reason);
     }
 
-    /// <summary>The file of <c>-c</c>.</summary>
-    public string? File(ParseResult parsed) => parsed.GetValue(file);
+    /// <summary>The configuration of the node on this machine: that of an argument, of <c>-c</c>, or the one that is found.</summary>
+    public ConfigurationRequest Node(ParseResult parsed, string? name, string? argument = null) =>
+        ClusterDiscovery.OfProcess().FindNode(argument ?? parsed.GetValue(file), name);
 
     /// <summary>Opens the cluster that the options point to.</summary>
     public ClusterClient Open(ParseResult parsed) => Open(parsed, parsed.GetValue(file));
 
     /// <summary>The same, with another file than that of <c>-c</c>.</summary>
-    public ClusterClient Open(ParseResult parsed, string? file) =>
-        Open(parsed, file, warning => parsed.InvocationConfiguration.Error.WriteLine("Warning: " + warning), null);
+    public ClusterClient Open(ParseResult parsed, string? file, IReadOnlyDictionary<string, string>? variables = null) =>
+        Open(parsed, file, warning => parsed.InvocationConfiguration.Error.WriteLine("Warning: " + warning), null, variables);
 
     /// <summary>
     /// The same for somebody who asks again and again: an election of the group is not waited for, and nothing is written between what is drawn.
     /// </summary>
     public ClusterClient OpenToWatch(ParseResult parsed) => Open(parsed, parsed.GetValue(file), static _ => { }, TimeSpan.Zero);
 
-    private ClusterClient Open(ParseResult parsed, string? file, Action<string> warn, TimeSpan? patience)
+    private ClusterClient Open(ParseResult parsed, string? file, Action<string> warn, TimeSpan? patience,
+        IReadOnlyDictionary<string, string>? variables = null)
     {
         var options = new ClientOptions(file, parsed.GetValue(addresses), parsed.GetValue(insecure));
-        var cluster = new ClusterClient(ClusterDiscovery.OfProcess().Find(options), options.Insecure, warn)
+        var cluster = new ClusterClient(ClusterDiscovery.OfProcess(variables).Find(options), options.Insecure, warn)
         { ElectionPatience = patience ?? ClusterClient.UsualPatience };
         cluster.Api.ChangeReason = parsed.GetValue(reason) ?? "";
         return cluster;

@@ -42,7 +42,7 @@ public sealed record ClientConfiguration
         var nodes = document.Section(ClusterFile.NodesKey).Entries.Select(e => e.Value).OfType<SettingMap>().ToList();
         var shared = document.Without(ClusterFile.NodesKey);
         var documents = nodes.Count == 0 ? [shared.Merge(variables)] : nodes.Select(n => shared.Merge(n)).ToList();
-        var first = documents[0];
+        var first = documents[0].Merge(variables);
         var own = documents.Select(ApiUrl).OfType<Uri>().ToList();
         return (new ClientConfiguration
         {

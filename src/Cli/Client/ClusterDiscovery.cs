@@ -31,8 +31,9 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
 {
     private const int DefaultPort = 8008;
 
-    /// <summary>For this process.</summary>
-    public static ClusterDiscovery OfProcess() => new(ConfigurationRequest.ProcessEnvironment(), new LocalNodes("/etc/patroni-raft", "/proc"));
+    /// <summary>For this process, with its own variables unless others are given.</summary>
+    public static ClusterDiscovery OfProcess(IReadOnlyDictionary<string, string>? variables = null) =>
+        new(variables ?? ConfigurationRequest.ProcessEnvironment(), new LocalNodes("/etc/patroni-raft", "/proc"));
 
     /// <summary>Finds it.</summary>
     /// <exception cref="CliException">The file is missing or wrong, an address is none, or there are several clusters.</exception>
@@ -53,6 +54,41 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
 
         return file.Urls.IsEmpty && !IsNamed(options) ? Local(file) : file;
     }
+
+    /// <summary>Finds the whole configuration of the node on this machine, in the same order. Files for patronictl alone are skipped.</summary>
+    /// <param name="file">The file that the command line names.</param>
+    /// <param name="name">The node, in a file for the whole cluster.</param>
+    /// <exception cref="CliException">There is no readable configuration, or there are several.</exception>
+    public ConfigurationRequest FindNode(string? file, string? name)
+    {
+        file ??= new[] { environment.GetValueOrDefault("PATRONICTL_CONFIG_FILE"), File.Exists(UserFile) ? UserFile : null }
+            .FirstOrDefault(static path => path is not null && !IsForClients(path));
+        var request = new ConfigurationRequest { Path = file, Name = name, Environment = environment };
+        if (file is not null || environment.ContainsKey("PATRONI_CONFIGURATION") || ConfigurationLoader.Load(request).Configuration is not null)
+            return request;
+
+        var agents = local.Agents();
+        IReadOnlyList<LocalAgent> nodes = [.. local.Files().Where(static path => !IsForClients(path))
+            .Select(path => agents.FirstOrDefault(agent => agent.ConfigFile == path) ?? new(path, environment, request.BaseDirectory))];
+        return (nodes.Count > 0 ? nodes : agents) switch
+        {
+            [var node] => request with
+            {
+                Path = node.ConfigFile,
+                Name = name ?? node.Name,
+                Environment = node.Environment.ToImmutableDictionary().SetItems(environment),
+                BaseDirectory = node.Directory,
+            },
+            [] => throw new CliException(local.WhyUnreadable()
+                ?? $"this machine has no node in {local.Directory}, and no agent of this user runs here; give its configuration file with -c"),
+            var several => throw new CliException("several nodes are on this machine: choose one with -c: "
+                + string.Join(", ", several.Select(static node => node.ConfigFile ?? "the environment"))),
+        };
+    }
+
+    // A file that cannot be read is not skipped, so that its problem is reported.
+    private static bool IsForClients(string path) =>
+        ConfigurationFiles.Read(path, []) is { } read && (read["raft"] ?? read["postgresql"] ?? read["nodes"]) is null;
 
     private bool IsNamed(ClientOptions options) => options.ConfigFile is not null || environment.ContainsKey("PATRONICTL_CONFIG_FILE");
 
@@ -78,7 +114,8 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
     {
         var tried = new List<string> { $"{UserFile} does not exist", "no PATRONI_RESTAPI_* variable is set" };
         var candidates = local.Files().Select(f => Read(f, ImmutableDictionary<string, string>.Empty, Path.GetDirectoryName(f)!)).ToList();
-        tried.Add(candidates.Count == 0 ? $"{local.Directory} has no configuration file" : $"{local.Directory} has no file with the address of an API");
+        tried.Add(local.WhyUnreadable()
+            ?? (candidates.Count == 0 ? $"{local.Directory} has no configuration file" : $"{local.Directory} has no file with the address of an API"));
         if (candidates.TrueForAll(c => c.Urls.IsEmpty))
         {
             candidates = [.. local.Agents().Select(a => Read(a.ConfigFile, a.Environment, a.Directory))];

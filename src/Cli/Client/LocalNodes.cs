@@ -6,7 +6,11 @@ namespace Patroni.Raft.Cli.Client;
 /// <param name="ConfigFile">Its configuration file or directory; <c>null</c> when it is configured by the environment alone.</param>
 /// <param name="Environment">Its PATRONI_* variables.</param>
 /// <param name="Directory">Its working directory.</param>
-public sealed record LocalAgent(string? ConfigFile, IReadOnlyDictionary<string, string> Environment, string Directory);
+public sealed record LocalAgent(string? ConfigFile, IReadOnlyDictionary<string, string> Environment, string Directory)
+{
+    /// <summary>Its <c>--name</c>; null when it has none, or several agents share the file.</summary>
+    public string? Name { get; init; }
+}
 
 /// <summary>The nodes of this machine: by their files, or by their running agents as far as this user may see them.</summary>
 /// <param name="directory">Where packages put one file for each node.</param>
@@ -21,14 +25,33 @@ public sealed class LocalNodes(string directory, string processes)
     {
         try
         {
-            return [.. System.IO.Directory.EnumerateFiles(directory).Where(f => Path.GetExtension(f) is ".yml" or ".yaml" or ".json").Where(IsReadable)
-                .Order(StringComparer.Ordinal)];
+            return [.. AllFiles().Where(IsReadable)];
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return [];
         }
     }
+
+    /// <summary>Names the configuration files, or their directory, that this user may not read; null when there is none.</summary>
+    public string? WhyUnreadable()
+    {
+        string paths;
+        try
+        {
+            paths = string.Join(", ", AllFiles().Where(file => !IsReadable(file)));
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            paths = e is UnauthorizedAccessException ? directory : "";
+        }
+
+        return paths.Length == 0 ? null
+            : $"{paths} exists but is not readable by user {Environment.UserName}: run the command as the agent's user (sudo -u postgres)";
+    }
+
+    private IEnumerable<string> AllFiles() => System.IO.Directory.EnumerateFiles(directory)
+        .Where(f => Path.GetExtension(f) is ".yml" or ".yaml" or ".json").Order(StringComparer.Ordinal);
 
     /// <summary>The running agents.</summary>
     public IReadOnlyList<LocalAgent> Agents()
@@ -37,7 +60,8 @@ public sealed class LocalNodes(string directory, string processes)
         {
             return [.. System.IO.Directory.EnumerateDirectories(processes)
                 .Where(d => Path.GetFileName(d).All(char.IsAsciiDigit)).Select(AgentOf).OfType<LocalAgent>()
-                .DistinctBy(a => a.ConfigFile ?? a.GetHashCode().ToString())];
+                .GroupBy(a => a.ConfigFile ?? a.GetHashCode().ToString())
+                .Select(same => same.Count() == 1 ? same.First() : same.First() with { Name = null })];
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -76,7 +100,8 @@ public sealed class LocalNodes(string directory, string processes)
             var file = words.ElementAtOrDefault(program + 2) is { Length: > 0 } next && !next.StartsWith('-') ? Path.Combine(home, next) : null;
             var variables = Words(Path.Combine(process, "environ")).Where(v => v.StartsWith("PATRONI", StringComparison.Ordinal)).Select(v => v.Split('=', 2))
                 .Where(v => v.Length == 2).DistinctBy(v => v[0]).ToDictionary(v => v[0], v => v[1], StringComparer.Ordinal);
-            return file is null || IsReadable(file) || System.IO.Directory.Exists(file) ? new(file, variables, home) : null;
+            var name = words.SelectMany(w => w.Split('=', 2)).SkipWhile(w => w != "--name").ElementAtOrDefault(1);
+            return file is null || IsReadable(file) || System.IO.Directory.Exists(file) ? new(file, variables, home) { Name = name } : null;
         }
         catch (UnauthorizedAccessException) when (named is not null && Path.IsPathFullyQualified(named) && IsReadable(named))
         {

@@ -17,7 +17,7 @@ internal static class ConfigVerbs
     private static Command Show(ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var effective = new Option<bool>("--effective") { Description = "Show every value that holds on the node whose file -c names, and who decided it" };
+        var effective = new Option<bool>("--effective") { Description = "Show every value that holds on this node, and who decided it" };
         var node = new Option<string?>("--name") { Description = "The node, in a file for the whole cluster" };
         var command = new Command("show-config", "Show cluster configuration") { name, ClusterVerb.Group(), effective, node };
         command.SetAction(async (parsed, stop) =>
@@ -31,8 +31,7 @@ internal static class ConfigVerbs
                 return 0;
             }
 
-            var local = ConfigurationLoader.Load(
-                new ConfigurationRequest { Path = client.File(parsed), Name = parsed.GetValue(node), Environment = ConfigurationRequest.ProcessEnvironment() });
+            var local = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(node)));
             if (local.Configuration is not { } configuration)
             {
                 throw new CliException(string.Join('\n', local.Problems));

@@ -12,7 +12,7 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <summary><c>run</c>, <c>witness</c>, <c>--validate-config</c>, <c>--generate-config</c>, <c>--generate-sample-config</c> and <c>--version</c>.</summary>
 internal static class NodeVerbs
 {
-    public static void AddTo(RootCommand root, Terminal terminal)
+    public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         root.Subcommands.Add(Node("run", "Run the agent of a node beside its PostgreSQL", witness: false, terminal));
         root.Subcommands.Add(Node("witness", "Run a voter of the group without PostgreSQL", witness: true, terminal));
@@ -42,7 +42,14 @@ internal static class NodeVerbs
 
             if (parsed.GetResult(validate) is not null)
             {
-                return Validate(Request(parsed.GetValue(validate), parsed.GetValue(name), parsed.GetValue(set), witness: false), checks, parsed, terminal);
+                var request = Request(parsed.GetValue(validate), parsed.GetValue(name), parsed.GetValue(set), witness: false);
+                if (request is { Path: null, Overrides: [] }
+                    && !request.Environment.Keys.Any(static key => key is "PATRONI_SCOPE" or "PATRONI_NAME"))
+                {
+                    request = client.Node(parsed, request.Name);
+                }
+
+                return Validate(request, checks, parsed, terminal);
             }
 
             if (await generate.RunAsync(parsed, terminal, stop) is { } done)

@@ -25,7 +25,7 @@ internal static class RaftVerbs
         var password = new Command("password", "Print a new password for raft.password");
         password.SetAction(_ => terminal.Output.WriteLine(RaftPassword.Generate()));
         raft.Subcommands.Add(password);
-        raft.Subcommands.Add(ForceNew(terminal));
+        raft.Subcommands.Add(ForceNew(client, terminal));
     }
 
     private static Command Members(ClientOptionSet client, Terminal terminal)
@@ -203,18 +203,16 @@ internal static class RaftVerbs
         }
     }
 
-    private static Command ForceNew(Terminal terminal)
+    private static Command ForceNew(ClientOptionSet client, Terminal terminal)
     {
-        var file = new Argument<string>("CONFIG") { Description = "Configuration file of this node, whose agent is stopped" };
+        var file = new Argument<string?>("CONFIG")
+        { Description = "Configuration file of this node, whose agent is stopped", Arity = ArgumentArity.ZeroOrOne };
         var name = new Option<string?>("--name") { Description = "The node, in a file for the whole cluster", HelpName = "NAME" };
         var force = ClusterVerb.Force();
         var command = new Command("force-new-cluster", "Recover from a lost quorum: make this stopped node the only voter") { file, name, force };
         command.SetAction(async (parsed, _) =>
         {
-            var read = ConfigurationLoader.Load(new ConfigurationRequest
-            {
-                Path = parsed.GetValue(file), Name = parsed.GetValue(name), Environment = ConfigurationRequest.ProcessEnvironment(), Witness = true,
-            });
+            var read = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(name), parsed.GetValue(file)) with { Witness = true });
             var raft = read.Configuration?.Raft ?? throw new CliException(string.Join('\n', read.Problems));
             if (!parsed.GetValue(force) && !terminal.Confirm(
                 $"{raft.SelfAddress} becomes the only voter of a new generation of the group: {VoterArithmetic.Describe(1)}.\n"

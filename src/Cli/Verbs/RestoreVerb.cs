@@ -1,6 +1,5 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
@@ -46,8 +45,10 @@ internal static class RestoreVerb
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
-            var node = Node(client.File(parsed), parsed.GetValue(name));
-            using var cluster = client.Open(parsed, client.File(parsed) ?? node.Source);
+            var request = client.Node(parsed, parsed.GetValue(name));
+            var read = ConfigurationLoader.Load(request);
+            var node = read.Configuration ?? throw new CliException(string.Join('\n', read.Problems));
+            using var cluster = client.Open(parsed, request.Path, request.Environment);
             var settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(stop))));
             var restore = new Restore(cluster, node, settings, terminal)
             {
@@ -77,18 +78,5 @@ internal static class RestoreVerb
     {
         var time = ClusterVerb.Scheduled(text) ?? DateTimeOffset.Now;
         return time <= DateTimeOffset.Now ? time : throw new CliException($"{text} is not over yet");
-    }
-
-    /// <summary>The configuration of the node that is on this machine.</summary>
-    private static NodeConfiguration Node(string? file, string? name)
-    {
-        var path = file ?? new LocalNodes("/etc/patroni-raft", "/proc").Files() switch
-        {
-            [var only] => only,
-            [] => throw new CliException("this machine has no node in /etc/patroni-raft; give its configuration file with -c"),
-            var several => throw new CliException($"several nodes are on this machine: choose one with -c: {string.Join(", ", several)}"),
-        };
-        var read = ConfigurationLoader.Load(new ConfigurationRequest { Path = path, Name = name, Environment = ConfigurationRequest.ProcessEnvironment() });
-        return read.Configuration ?? throw new CliException(string.Join('\n', read.Problems));
     }
 }

@@ -153,4 +153,34 @@ public sealed class DiscoveryTests : IDisposable
         Assert.Equal($"{root}/.config/patroni/patronictl.yaml does not exist; no PATRONI_RESTAPI_* variable is set; {Etc} has no configuration file; "
             + "no agent of this user runs here; give a configuration file with -c, or addresses with -d http://host:8008", found.Origin);
     }
+
+    [Fact]
+    public void Node_configuration_is_found_in_the_same_places_as_the_cluster()
+    {
+        const string Node = "raft: {data_dir: raft}\n";
+        var discovery = new ClusterDiscovery(environment, new LocalNodes(Etc, Proc));
+        Write(".config/patroni/patronictl.yaml", "main", 1);
+        Assert.Throws<CliException>(() => discovery.FindNode(null, null));
+        var running = Write("node.yml", "main", 1, Node);
+        Run(41, root, "patroni-raft", "run", "node.yml", "--name", "n");
+        var found = discovery.FindNode(null, null);
+        Assert.Equal((running, "n", root), (found.Path, found.Name, found.BaseDirectory));
+        Assert.Equal(Write("etc/a.yml", "main", 1, Node), discovery.FindNode(null, null).Path);
+        Write("etc/b.yml", "main", 2, Node);
+        Assert.Throws<CliException>(() => discovery.FindNode(null, null));
+        environment["PATRONICTL_CONFIG_FILE"] = running;
+        Assert.Equal(running, discovery.FindNode(null, null).Path);
+        Assert.Equal("given.yml", discovery.FindNode("given.yml", null).Path);
+    }
+
+    [Fact]
+    public void Unreadable_file_is_named()
+    {
+        var file = Write("etc/main.yml", "main", 1);
+        // A lock instead of a file mode, which would not stop root.
+        using var locked = new FileStream(file, FileMode.Open, FileAccess.Write, FileShare.None);
+        var discovery = new ClusterDiscovery(environment, new LocalNodes(Etc, Proc));
+        Assert.Contains($"{file} exists but is not readable", Find().Origin);
+        Assert.Contains($"{file} exists but is not readable", Assert.Throws<CliException>(() => discovery.FindNode(null, null)).Message);
+    }
 }
