@@ -25,6 +25,8 @@ data:
           use_pg_rewind: true
       initdb:
         - data-checksums
+        - encoding: UTF8
+        - locale: C.UTF-8
     postgresql:
       listen: 0.0.0.0:5432
       data_dir: /var/lib/postgresql/data
@@ -101,6 +103,7 @@ spec:
             - {name: PATRONI_RESTAPI_CONNECT_ADDRESS, value: "$(PATRONI_NAME).main:8008"}
             - {name: PATRONI_POSTGRESQL_CONNECT_ADDRESS, value: "$(PATRONI_NAME).main:5432"}
             - {name: PATRONI_RAFT_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: raft}}}
+            - {name: PATRONI_RESTAPI_USERNAME, value: admin}
             - {name: PATRONI_RESTAPI_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: api}}}
             - {name: PATRONI_SUPERUSER_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: superuser}}}
             - {name: PATRONI_REPLICATION_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: replication}}}

@@ -1,10 +1,12 @@
 # The first of three nodes; the others have their own name and addresses, and the two other nodes in partner_addrs.
 # On every machine /etc/patroni-raft/main.yml, owned by postgres, mode 0600. Check it: patroni-raft --validate-config /etc/patroni-raft/main.yml
+# Replace all four passwords, with the same values on every machine. A new cluster does not start with this raft.password.
 scope: main
 name: node1
 restapi:
   listen: 10.0.0.1:8008
   connect_address: 10.0.0.1:8008
+  authentication: {username: admin, password: choose-an-api-password}
 raft:
   self_addr: 10.0.0.1:7008
   partner_addrs: [10.0.0.2:7008, 10.0.0.3:7008]
@@ -16,6 +18,7 @@ bootstrap:
       use_pg_rewind: true
   initdb:
     - data-checksums
+    - encoding: UTF8
 postgresql:
   listen: 10.0.0.1:5432
   connect_address: 10.0.0.1:5432

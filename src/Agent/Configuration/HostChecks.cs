@@ -120,6 +120,20 @@ public static class HostChecks
         return problems;
     }
 
+    /// <summary>Whether the node has no Raft state yet; false when its directory cannot be read.</summary>
+    public static bool IsFirstStart(NodeConfiguration node)
+    {
+        try
+        {
+            return Directory.EnumerateFileSystemEntries(node.Raft.DataDirectory)
+                .All(static entry => Path.GetFileName(entry) is "lost+found" or "lock");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e is DirectoryNotFoundException;
+        }
+    }
+
     /// <summary>Whether a path is a directory, or lies somewhere below it; both absolute.</summary>
     internal static bool IsWithin(string path, string directory) =>
         (path.TrimEnd('/') + "/").StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);

@@ -129,6 +129,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         NodeConfiguration node = voter.Configuration.Current;
         LocalPostgres postgres = node.Postgresql!;
         InstanceStatus? status = seen.Status ?? seen.Last;
+        string tags = MemberTags.WithWarnings(node.TagsJson,
+            voter.Cluster.Current.State.FeatureLevel >= SecurityWarnings.Level ? SecurityWarnings.Of(node) : []);
         return new()
         {
             ApiUrl = $"{node.RestApi.Url}/patroni",
@@ -140,7 +142,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ReplayLsn = status is { InRecovery: true } ? status.ReplayLsn ?? default : default,
             AgentVersion = Voter.Version,
             ServerVersion = status?.ServerVersion ?? ServerVersion,
-            TagsJson = MemberTags.WithVip(node.TagsJson, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
+            TagsJson = MemberTags.WithVip(tags, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
             PendingRestartJson = PendingRestart(status),
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
             Problems = Problems(seen, status),

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Configuration;
@@ -40,7 +41,25 @@ internal static class ClusterDocument
             writer.EndObject();
         }
         writer.Key("scope").Text(snapshot.Scope);
+        WriteWarnings(writer, state);
         writer.EndObject();
+    }
+
+    private static void WriteWarnings(PythonJsonWriter writer, ClusterState state)
+    {
+        var warnings = (from member in state.Members.Values
+                        from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
+                        group member.Name.Value by code).ToList();
+        if (warnings.Count == 0) return;
+        writer.Key("raft").BeginObject().Key("warnings").BeginArray();
+        foreach (var members in warnings)
+        {
+            writer.BeginObject().Key("code").Text(members.Key).Key("message").Text(SecurityWarnings.Message(members.Key));
+            writer.Key("members").BeginArray();
+            foreach (string name in members) writer.Text(name);
+            writer.EndArray().EndObject();
+        }
+        writer.EndArray().EndObject();
     }
 
     /// <summary>A member's role as lists show it.</summary>

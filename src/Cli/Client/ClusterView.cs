@@ -42,6 +42,11 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     /// <summary>Whether no node that answers has contact with a majority of the Raft group, and that has lasted longer than an election.</summary>
     public bool HasNoQuorum { get; init; }
 
+    /// <summary>The security warnings, a line each with the members that it applies to.</summary>
+    public IEnumerable<string> Warnings => ((Document.Find("raft.warnings") as SettingList)?.Items ?? []).OfType<SettingMap>()
+        .Select(static one => $"{string.Join(", ", SettingReader.Texts(one["members"]) ?? [])}: "
+            + $"{SettingReader.Text(one["message"])} [{SettingReader.Text(one["code"])}]");
+
     /// <summary>No automatic failover.</summary>
     public bool IsPaused => SettingReader.Boolean(Document["pause"]) == true;
 

@@ -104,7 +104,8 @@ public static class ConfigurationTemplate
     private static SettingMap Node(GenerationContext context, string scope, SettingMap postgres, SettingMap bootstrap) => Map(
         ("scope", Text(scope)),
         ("name", Text(context.HostName)),
-        ("restapi", Map(("listen", Text($"{context.Address}:8008")), ("connect_address", Text($"{context.Address}:8008")))),
+        ("restapi", Map(("listen", Text($"{context.Address}:8008")), ("connect_address", Text($"{context.Address}:8008")),
+            ("authentication", Map(("username", Text("admin")), ("password", Text(ToDo)))))),
         ("raft", Map(
             ("self_addr", Text($"{context.Address}:7008")), ("partner_addrs", List([])),
             ("data_dir", Text($"/var/lib/patroni-raft/{scope}/raft")), ("password", Text(context.RaftPassword)))),
@@ -143,7 +144,8 @@ public static class ConfigurationTemplate
         {
             text.Append(entry.Key switch
             {
-                "restapi" => "\n# Health checks of load balancers, monitoring and the command line. Others reach this node under connect_address.\n",
+                "restapi" => "\n# Health checks of load balancers, monitoring and the command line. Others reach this node under connect_address.\n"
+                    + "# Changes need the user of authentication, which is the same on all nodes.\n",
                 "raft" =>
                     "\n# The nodes' own consensus group. partner_addrs: self_addr of the other first nodes, the same set on all of them; empty for a single "
                     + "node.\n"

@@ -44,6 +44,7 @@ public static class NodeHost
         using CancellationTokenRegistration stopping = signals.Stop.Register(manager.Stopping);
         Func<LogBacklog> backlog = () => logging.Backlog;
         configuration.Reloaded += logging.Use;
+        logging.WarnOfInsecureSettings(node);
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
         options = options with

@@ -38,6 +38,14 @@ internal sealed partial class NodeLogging : ILoggerProvider
         queue.Size = configuration.Log.QueueSize;
         ILogger log = Loggers.CreateLogger("Patroni.Raft.Reload");
         foreach (string notice in configuration.Notices) Noted(log, notice);
+        WarnOfInsecureSettings(configuration);
+    }
+
+    /// <summary>Logs the node's <see cref="SecurityWarnings"/>.</summary>
+    public void WarnOfInsecureSettings(NodeConfiguration configuration)
+    {
+        ILogger log = Loggers.CreateLogger("Patroni.Raft.Security");
+        foreach (string warning in SecurityWarnings.Lines(configuration)) Noted(log, warning);
     }
 
     /// <inheritdoc/>

@@ -49,6 +49,7 @@ internal static class ListVerbs
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
+            var warned = new HashSet<string>();
             await watch.RepeatAsync(parsed, ReadAsync, watch.IsWanted(parsed) ? terminal.Redraw : terminal.Output.Write, stop);
             return 0;
 
@@ -60,6 +61,7 @@ internal static class ListVerbs
                     ClusterClient.CheckName(wanted, view);
                 }
 
+                foreach (var warning in view.Warnings.Where(warned.Add)) terminal.Error.WriteLine("Warning: " + warning);
                 return (timestamp(parsed) ? DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss\n", CultureInfo.InvariantCulture) : "")
                     + MemberTable.Render(view, format(parsed), extended(parsed), terminal.HasColors, site(parsed));
             }

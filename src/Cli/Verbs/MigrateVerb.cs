@@ -71,6 +71,8 @@ internal static class MigrateVerb
             $"{target} was written: {(stores.Length == 0 ? "a section 'raft'" : $"'raft' in the place of '{stores}'")}, everything else as in {file}.");
         terminal.Output.Write(report.Render());
         foreach (string note in VariableNotes.Of(old, variables)) terminal.Error.WriteLine($"Note: {note}");
+        foreach (string warning in read.Configuration is { } node ? SecurityWarnings.Lines(node) : [])
+            terminal.Error.WriteLine($"Warning: {warning}");
         if (silence is not null) terminal.Error.WriteLine($"Note: {silence}");
         if (GenerateOptions.OwnerNote(target) is { } owner) terminal.Error.WriteLine($"Note: {owner}");
         if (report.Refused.Count == 0) return 0;

@@ -95,7 +95,7 @@ internal static class NodeVerbs
 
     private static int Validate(ConfigurationRequest request, ValidationOptions checks, ParseResult parsed, Terminal terminal)
     {
-        if (Load(request, terminal, node => [.. checks.CheckPorts(parsed, node), .. OfFile(node)]) is not { } configuration)
+        if (Load(request, terminal, node => [.. checks.CheckPorts(parsed, node), .. OfFile(node)], warns: true) is not { } configuration)
         {
             return 1;
         }
@@ -109,7 +109,8 @@ internal static class NodeVerbs
     private static async Task<int> RunAsync(ConfigurationRequest request, Terminal terminal)
     {
         NodeConfiguration? loaded = Load(request, terminal, static read =>
-            [.. HostChecks.CheckInUse(read), .. HostChecks.CheckRights(read), .. ParameterCheck.OfStart(read), .. UserCommands.OfStart(read)]);
+            [.. HostChecks.CheckInUse(read), .. HostChecks.CheckRights(read), .. ParameterCheck.OfStart(read), .. UserCommands.OfStart(read),
+                .. SecurityWarnings.OfNewGroup(read)]);
         if (loaded is not { } configuration) return 1;
         if (configuration.Vip.Addresses.IsEmpty) HostNetwork.PassRightsOn();
 
@@ -118,9 +119,16 @@ internal static class NodeVerbs
     }
 
     private static NodeConfiguration? Load(
-        ConfigurationRequest request, Terminal terminal, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further)
+        ConfigurationRequest request, Terminal terminal, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further, bool warns = false)
     {
         var (result, problems) = Judge(request, further);
+        // A node that starts writes these to its log instead.
+        if (warns && result.Configuration is { } node)
+        {
+            foreach (var warning in SecurityWarnings.Lines(node).Concat(SecurityWarnings.OfNewGroup(node).Select(static one => one.ToString())))
+                terminal.Complain(LogLevel.Warning, "Warning: " + warning);
+        }
+
         foreach (var notice in result.Notices)
         {
             terminal.Complain(LogLevel.Warning, "Note: " + notice);
@@ -150,9 +158,12 @@ internal static class NodeVerbs
         ConfigurationRequest request, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further)
     {
         var result = ConfigurationLoader.Load(request);
-        return result.Configuration is { } read
-            ? (result with { Notices = [.. result.Notices, .. UserCommands.NotesOf(read)] },
-                ConfigurationProblem.Bounded([.. HostChecks.Check(read), .. further(read)]))
-            : (result, result.Problems);
+        if (result.Configuration is not { } read) return (result, result.Problems);
+        List<ConfigurationProblem> problems = [.. HostChecks.Check(read), .. further(read)];
+        List<string> notices = [.. result.Notices, .. UserCommands.NotesOf(read)];
+        // A member starts all the same: its PostgreSQL may need the agent.
+        if (HostChecks.IsFirstStart(read)) problems.AddRange(LoopbackCheck.Of(read));
+        else notices.AddRange(LoopbackCheck.Of(read).Select(static problem => problem.ToString()));
+        return (result with { Notices = notices }, ConfigurationProblem.Bounded(problems));
     }
 }

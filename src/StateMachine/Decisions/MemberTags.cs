@@ -25,6 +25,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The addresses that follow the primary and are up at the node: a key that no tag of a user has.</summary>
     public const string VipKey = "$vip";
 
+    /// <summary>The codes of the node's security warnings: a key that no tag of a user has.</summary>
+    public const string WarningsKey = "$warnings";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -39,6 +42,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>0 when <c>nosync</c> is true; else <c>sync_priority</c>, 1 by default.</summary>
     public int SyncPriority { get; init; } = 1;
 
+    /// <summary>The codes of the node's security warnings, separated by blanks; null when it has none.</summary>
+    public string? Warnings { get; init; }
+
     /// <summary>No tags.</summary>
     public static MemberTags None { get; } = new(1, false, false, false, false, null);
 
@@ -46,12 +52,12 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     public static MemberTags Of(MemberReport report) => Cache.GetValue(report, static r => Read(r.TagsJson));
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
-    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey;
+    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
-            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey))
+            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey))
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
@@ -59,6 +65,10 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
 
     /// <summary>The tags of a node at which addresses that follow the primary are up.</summary>
     public static string WithVip(string json, string addresses) => addresses.Length == 0 ? json : With(json, VipKey, new(addresses, SettingScalarKind.Text));
+
+    /// <summary>The tags of a node with the codes of its security warnings.</summary>
+    public static string WithWarnings(string json, IEnumerable<string> codes) =>
+        string.Join(' ', codes) is { Length: > 0 } text ? With(json, WarningsKey, new(text, SettingScalarKind.Text)) : json;
 
     /// <summary>The tags of a node that is not to be synchronous for the moment, as Patroni reports it.</summary>
     public static string WithoutSync(string json) => With(json, "nosync");
@@ -85,6 +95,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 HasUnreadyFeeds = Flag(tags, UnreadyFeedsKey) == true,
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,
+                Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,
             };
         }
         catch (JsonException)

@@ -52,6 +52,16 @@ public sealed class ManifestTests : IDisposable
     }
 
     [Fact]
+    public void New_clusters_get_utf8_and_commands_in_a_pod_have_the_api_user()
+    {
+        JsonNode file = Parse((string)Find("ConfigMap", "main")["data"]!["main.yml"]!).Single()!;
+        Assert.Contains(file["bootstrap"]!["initdb"]!.AsArray().OfType<JsonObject>(), static option => (string?)option["encoding"] == "UTF8");
+        Assert.Contains("\nENV LANG=C.UTF-8\n", Repository.Read("packaging/Containerfile"), StringComparison.Ordinal);
+        Assert.Equal((string?)file["restapi"]!["authentication"]!["username"],
+            Variables(Pod("StatefulSet")["containers"]![0]!, "main-0")["PATRONI_RESTAPI_USERNAME"]);
+    }
+
+    [Fact]
     public void Every_name_leads_to_something()
     {
         foreach (JsonObject workload in objects.Where(static one => one["spec"]?["template"] is not null))

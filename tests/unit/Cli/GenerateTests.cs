@@ -56,7 +56,8 @@ public sealed class GenerateTests
         SettingMap sample = Accepted(ConfigurationTemplate.Sample(Machine, SettingMap.Empty));
         Assert.Equal("db1", SettingReader.Text(sample["name"]));
         Assert.Equal(
-            ["postgresql.authentication.replication.password", "postgresql.authentication.rewind.password", "postgresql.authentication.superuser.password"],
+            ["postgresql.authentication.replication.password", "postgresql.authentication.rewind.password", "postgresql.authentication.superuser.password",
+                "restapi.authentication.password"],
             ConfigurationTemplate.Unfinished(sample).Order());
     }
 

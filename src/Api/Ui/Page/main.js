@@ -83,6 +83,7 @@ function showNotices({ cluster, explain }) {
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: a primary that is lost is not replaced.'),
+    (cluster.raft?.warnings ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
     planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${planned.at}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),
     waiting.length > 0 && el('p.notice', { 'data-key': 'restart' }, `${waiting.join(', ')} ${waiting.length > 1 ? 'need' : 'needs'} a restart for the configuration to take effect.`));
 }

@@ -1,0 +1,67 @@
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.Agent.Configuration;
+
+/// <summary>Settings that work but are insecure. They are not member problems: health checks, alerts and exit codes ignore them.</summary>
+public static class SecurityWarnings
+{
+    /// <summary>The feature level from which members report the codes. Earlier versions would show them as a tag.</summary>
+    public const int Level = 7;
+
+    /// <summary>The REST API accepts changes from other hosts without credentials of the operator's own.</summary>
+    public const string OpenApi = "security.open-api";
+
+    /// <summary>The Raft password is short or comes from a sample. One code for both, because every client can read it.</summary>
+    public const string WeakRaftPassword = "security.weak-raft-password";
+
+    private const int ShortestPassword = 16;
+
+    // Includes those of the samples and manuals of earlier versions.
+    private static readonly string[] Samples =
+    [
+        "the-password-of-step-2", "the-password-of-the-group", "make-one-with-patroni-raft-raft-password",
+        "demo-only-make-one-with-patroni-raft-raft-password", "choose-an-api-password", "A-SECRET", "FIXME", "...",
+    ];
+
+    /// <summary>The codes that apply to a node.</summary>
+    public static IEnumerable<string> Of(NodeConfiguration node)
+    {
+        if (IsOpen(node.RestApi)) yield return OpenApi;
+        if (node.Raft.Password is { } password && (password.Length < ShortestPassword || IsSample(password)))
+            yield return WeakRaftPassword;
+    }
+
+    /// <summary>The cause and the next step for a code.</summary>
+    public static string Message(string code) => code switch
+    {
+        OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
+            + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
+        WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample; "
+            + "make one with 'patroni-raft raft password' (see 'Security warnings' in docs/configuration.md)",
+        _ => "see the log of the member",
+    };
+
+    /// <summary>The warnings of a node as lines for its log or a terminal.</summary>
+    public static IEnumerable<string> Lines(NodeConfiguration node) => Of(node).Select(static code => $"{Message(code)} [{code}]");
+
+    /// <summary>Refuses a sample's password for a new group. A member, and a node that joins, must use what the group has.</summary>
+    public static IReadOnlyList<ConfigurationProblem> OfNewGroup(NodeConfiguration node) =>
+        node.Raft is { Password: { } password, Join.IsEmpty: true } && IsSample(password) && HostChecks.IsFirstStart(node)
+            ? [node.ProblemAt("raft.password", "comes from a sample, and a new group does not form with it: "
+                + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange)]
+            : [];
+
+    private static bool IsSample(string password) => Samples.Contains(password.Trim(), StringComparer.OrdinalIgnoreCase);
+
+    private static bool IsOpen(RestApiSettings api) =>
+        !api.Listen.IsLoopback && api.VerifyClient == VerifyClient.None
+        && (api.Authentication is not { Password: { Length: > 0 } password } || IsSample(password))
+        && (api.AllowlistIncludeMembers || api.Allowlist.IsEmpty || !api.Allowlist.All(IsLoopbackNetwork));
+
+    private static bool IsLoopbackNetwork(string entry)
+    {
+        string[] parts = entry.Trim().Split('/');
+        return new HostPort(parts[0], 0).IsLoopback
+            && (parts.Length == 1 || (int.TryParse(parts[1], out int prefix) && prefix >= (entry.Contains(':') ? 128 : 8)));
+    }
+}
