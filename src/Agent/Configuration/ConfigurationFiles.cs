@@ -56,7 +56,7 @@ public static class ConfigurationFiles
 
         var json = new List<ConfigurationProblem>();
         var read = JsonDocumentReader.Read(text, source, json);
-        if (read is null && !source.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
+        if (json is [{ Kind: ConfigurationProblemKind.Syntax }] && !source.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
         {
             var yaml = new List<ConfigurationProblem>(); // {name: x} without quotes is YAML.
             read = YamlDocumentReader.Read(text, source, yaml);

@@ -13,7 +13,6 @@ internal ref struct JsonDocumentReader
     private Utf8JsonReader reader;
     private long counted;
     private int line = 1;
-    private int values;
 
     private JsonDocumentReader(ReadOnlySpan<byte> bytes, string source)
     {
@@ -28,6 +27,13 @@ internal ref struct JsonDocumentReader
         var reader = new JsonDocumentReader(Encoding.UTF8.GetBytes(text), source);
         try
         {
+            if (LineOfExcess(reader) is { } excess)
+            {
+                problems.Add(new("", $"has more than {ConfigurationFiles.MaxValues} values; this is not a configuration",
+                    ConfigurationProblemKind.OutOfRange, excess, source));
+                return null;
+            }
+
             reader.reader.Read();
             var value = reader.Value();
             reader.reader.Read(); // Throws on anything behind the object.
@@ -51,14 +57,21 @@ internal ref struct JsonDocumentReader
         return null;
     }
 
+    /// <summary>Counts the values on a copy of the reader, before any takes memory; null when they are within the limit.</summary>
+    private static int? LineOfExcess(JsonDocumentReader copy)
+    {
+        for (var values = 0; copy.reader.Read();)
+        {
+            if (copy.reader.TokenType is JsonTokenType.PropertyName or JsonTokenType.EndObject or JsonTokenType.EndArray) continue;
+            if (++values > ConfigurationFiles.MaxValues) return copy.Line();
+        }
+
+        return null;
+    }
+
     private SettingValue Value()
     {
         var line = Line();
-        if (++values > ConfigurationFiles.MaxValues)
-        {
-            throw new JsonException($"there are more than {ConfigurationFiles.MaxValues} values; this is not a configuration", null, line - 1, null);
-        }
-
         switch (reader.TokenType)
         {
             case JsonTokenType.StartObject:
