@@ -149,7 +149,8 @@ internal static class ConfigEndpoints
     private static string[] Notes(ClusterState state)
     {
         string[] now = SettingNotices.OfNow(state) is { } note ? [note] : [];
-        return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported).Concat(now).Select(SettingNotices.ForHeader)];
+        return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported)
+            .Concat(now).Select(SettingNotices.ForHeader)];
     }
 
     private static void SetVersion(HttpContext context, long version) =>

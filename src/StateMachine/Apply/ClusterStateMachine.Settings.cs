@@ -50,14 +50,15 @@ public static partial class ClusterStateMachine
             return context.Reject(OutcomeCode.InvalidConfiguration, Why.ConfigurationInvalid.Of(["size OutOfRange"]));
         if (ConfigProblem(context.State, json, context.State.FeatureLevel) is { } problem) return context.Reject(OutcomeCode.InvalidConfiguration, problem);
         if (json == context.State.Config.Json) return context.Accept();
-        DynamicConfiguration next = DynamicConfiguration.ReadAccepted(json);
+        ConfigDocument changed = new(json, context.Index);
+        DynamicConfiguration next = changed.Settings;
         bool followed = context.State.Config.Settings.IsStandbyCluster;
         RetirePermanentSlots(context, next);
         // What was pledged under the former setting counts for nothing under the next, however late it arrives.
         if (context.State.Leadership is Led led && next.SynchronousFastFailover != context.State.Settings.SynchronousFastFailover)
             WithdrawPledges(context, led, led.Lease.Holder);
         ConfigDocument before = context.State.Config;
-        context.State = context.State with { Config = new(json, context.Index) };
+        context.State = context.State with { Config = changed };
         KeepVersion(context, before);
         context.Record(rule, new ConfigChanged(context.Index, ApplyContext.Brief(context.State.FeatureLevel < AuditLevel ? change : WithoutPasswords(change))));
         ChangeOrigin(context, followed);

@@ -147,8 +147,12 @@ public sealed record DynamicConfiguration
     /// <summary>All problems of a configuration; empty when it may be used.</summary>
     /// <param name="json">The configuration.</param>
     /// <param name="featureLevel">As of <see cref="Parse(string, int)"/>.</param>
-    public static IReadOnlyList<ConfigurationProblem> Validate(string json, int featureLevel = ClusterStateMachine.SupportedFeatureLevel) =>
-        Parse(json, featureLevel).Problems;
+    public static IReadOnlyList<ConfigurationProblem> Validate(string json, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
+    {
+        var problems = new List<ConfigurationProblem>();
+        if (SettingJson.ParseObject(json, problems) is { } document) Check(document, problems, featureLevel);
+        return problems;
+    }
 
     /// <summary>
     /// The view of a configuration that was accepted before, maybe by another version: total, what it cannot read has its default.
@@ -173,11 +177,16 @@ public sealed record DynamicConfiguration
     private static (DynamicConfiguration?, IReadOnlyList<ConfigurationProblem>) Parse(SettingMap document, List<ConfigurationProblem> problems,
         int featureLevel)
     {
+        Check(document, problems, featureLevel);
+        return problems.Count == 0 ? (From(document), problems) : (null, problems);
+    }
+
+    private static void Check(SettingMap document, List<ConfigurationProblem> problems, int featureLevel)
+    {
         // Below that level the stored outcome of a refused command lists every problem.
         new SettingValidator(DynamicConfigurationSchema.Root, SettingPlaces.Dynamic, problems)
         { FindsAll = featureLevel < ClusterStateMachine.GroundsLevel }.Validate(document);
         DynamicConfigurationRules.Check(document, problems, featureLevel: featureLevel);
-        return problems.Count == 0 ? (From(document), problems) : (null, problems);
     }
 
     private static DynamicConfiguration From(SettingMap d)

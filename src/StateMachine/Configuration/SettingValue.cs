@@ -135,7 +135,7 @@ public sealed record SettingMap(ImmutableArray<SettingEntry> Entries, int Line =
     private SettingMap Merge(SettingMap over, bool keepsNewSlots, bool keepsNulls)
     {
         if (over.Entries.IsEmpty) return this;
-        List<SettingEntry?> merged = [.. Entries];
+        var merged = Entries.Select(static entry => (SettingEntry?)entry).ToList();
         var positions = new Dictionary<string, int>(Entries.Length, StringComparer.Ordinal);
         for (var i = 0; i < Entries.Length; i++) positions.TryAdd(Entries[i].Key, i);
         foreach (var (key, change, _) in over.Entries)
