@@ -49,7 +49,7 @@ public static class ConfigurationFiles
     private static SettingMap? ParseDocument(string text, string source, ICollection<ConfigurationProblem> problems)
     {
         // JSON is nearly YAML, but not quite (tabs, surrogate escapes), and its errors are clearer from a JSON reader.
-        if (text.AsSpan().TrimStart() is not ['{', ..])
+        if (text.AsSpan().TrimStart() is not (['{', ..] or ['/', '/' or '*', ..]))
         {
             return YamlDocumentReader.Read(text, source, problems);
         }

@@ -55,7 +55,9 @@ internal static partial class YamlMistakes
             }
         }
 
-        return null;
+        return Array.FindIndex(lines, static l => l.Contains(":\u00A0", StringComparison.Ordinal) || l.StartsWith('\u00A0')) is >= 0 and var pasted
+            ? new("", "has a no-break space (U+00A0): replace it with an ordinary space", ConfigurationProblemKind.Syntax, pasted + 1, source)
+            : null;
     }
 
     /// <summary>The key whose value has a # that takes a closing bracket with it; null when there is none.</summary>

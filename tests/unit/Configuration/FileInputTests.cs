@@ -105,4 +105,12 @@ public sealed class FileInputTests : IDisposable
     [InlineData("bootstrap.dcs", "postgresql.parameters.search_path")]
     public void Replicated_sections_of_a_new_node_are_limited(string section, string key) => Assert.Equal(section,
         Assert.Single(fixture.Load(Minimal, set: [$"{section}.{key}={new string('x', SettingLimits.MaxBytes)}"]).Problems).Path);
+
+    [Fact]
+    public void Json_may_begin_with_a_comment() =>
+        Assert.Equal("a", SettingReader.Text(ConfigurationFiles.Parse("// note\n{\n\"name\": \"a\"}", "a.json", problems)?["name"]));
+
+    [Fact]
+    public void No_break_space_is_named() =>
+        Assert.Contains("U+00A0", Assert.Single(fixture.Load(Minimal.Replace("scope: ", "scope:\u00A0")).Problems).Message);
 }
