@@ -74,6 +74,8 @@ public sealed record PostgresSettings
     public bool GuardsFeeds { get; init; }
     /// <summary>Whether this instance, as a standby, has copies of the logical slots of its primary. From version 17 on it makes them itself.</summary>
     public bool CopiesLogicalSlots { get; init; }
+    /// <summary>Whether copies of logical slots on a cascading replica need this node's hot_standby_feedback.</summary>
+    public bool SendsCascadeFeedback { get; init; }
     /// <summary><c>postgresql.use_pg_rewind</c>.</summary>
     public bool UsePgRewind { get; init; }
     /// <summary><c>postgresql.remove_data_directory_on_rewind_failure</c>.</summary>

@@ -222,7 +222,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         if (Pg.HasProcesses) yield break;
         Failure = null;
         Pg.Slots.File = file;
-        foreach (int pause in Start(false, copy.Leader, null)) yield return pause;
+        foreach (int pause in Start(false, copy.Upstream, null)) yield return pause;
     }
 
     private bool IsAsked => node.LastDecision?.Rule == NodeRule.All["operator.reinitialize"];

@@ -15,6 +15,9 @@ namespace Patroni.Raft.Agent.Failsafe;
 /// </summary>
 public sealed partial class FailsafeClient(ConfigurationStore configuration, NodeKey? nodeKey, ILogger logger) : IDisposable
 {
+    /// <summary>The header of an answer that holds a standby's timeline and the position at which it would resume streaming.</summary>
+    public const string PositionHeader = "raft-resume";
+
     private const string StatusPath = "/patroni";
     private readonly PeerApi api = new(configuration, nodeKey);
 
@@ -22,14 +25,16 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
     /// <param name="round">Whom and what.</param>
     /// <param name="connectUrl">Where this primary's PostgreSQL is reached.</param>
     /// <param name="slots">Positions of its replication slots, and its own.</param>
+    /// <param name="located">Receives the position of each standby that says yes. It is called concurrently.</param>
     /// <param name="cancellation">Gives up.</param>
-    public async Task<bool> AskAsync(FailsafeRound round, string connectUrl, IReadOnlyList<SlotPosition> slots, CancellationToken cancellation)
+    public async Task<bool> AskAsync(FailsafeRound round, string connectUrl, IReadOnlyList<SlotPosition> slots,
+        Action<(NodeName, TimelineId, Lsn)> located, CancellationToken cancellation)
     {
         NodeConfiguration node = configuration.Current;
         byte[] body = Body(round.Question, connectUrl, $"{node.RestApi.Url}{StatusPath}", slots);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(TimeSpan.FromMilliseconds(round.TimeoutMs));
-        Task<bool> AskOne((NodeName Name, string ApiUrl) member) => AskAsync(member.Name, member.ApiUrl, body, limit.Token);
+        Task<bool> AskOne((NodeName Name, string ApiUrl) member) => AskAsync(member.Name, member.ApiUrl, body, located, limit.Token);
         // The others' answers decide nothing, and a dead one must not cost time.
         Task<bool[]> others = Task.WhenAll(round.Others.Select(AskOne));
         bool[] answers = await Task.WhenAll(round.Members.Select(AskOne));
@@ -41,7 +46,7 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
     /// <inheritdoc/>
     public void Dispose() => api.Dispose();
 
-    private async Task<bool> AskAsync(NodeName name, string url, byte[] body, CancellationToken cancellation)
+    private async Task<bool> AskAsync(NodeName name, string url, byte[] body, Action<(NodeName, TimelineId, Lsn)> located, CancellationToken cancellation)
     {
         try
         {
@@ -50,6 +55,10 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
             string text = await answer.Content.ReadAsStringAsync(cancellation);
             bool accepted = answer.IsSuccessStatusCode && text == FailsafePromises.Accepted;
             if (!accepted) LogRefused(name, (int)answer.StatusCode, text);
+            if (accepted && answer.Headers.TryGetValues(PositionHeader, out IEnumerable<string>? values)
+                && values.First().Split(' ') is [var first, var second]
+                && uint.TryParse(first, out uint timeline) && ulong.TryParse(second, out ulong position))
+                located((name, new(timeline), new(position)));
             return accepted;
         }
         catch (Exception error) when (error is HttpRequestException or SocketException or IOException or OperationCanceledException or UriFormatException

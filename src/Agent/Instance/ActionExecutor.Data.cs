@@ -186,7 +186,7 @@ public sealed partial class ActionExecutor
         // A stop may remove WAL.
         SlotFile[] copied = [.. found.Where(IsUsable)];
         SlotDirectories.Write(instance.Settings, proof, copied);
-        ActionOutcome start = await StartAsync(LaunchMode.Standby, Epoch.None, await StandbyAsync(copy.Leader, context, cancellation), StartLimit(context),
+        ActionOutcome start = await StartAsync(LaunchMode.Standby, Epoch.None, await StandbyAsync(copy.Upstream, context, cancellation), StartLimit(context),
             cancellation);
         if (start.Failure is not null && instance.Controller.VerifyStopped() is { } again)
             foreach (SlotFile slot in copied) SlotDirectories.Remove(instance.Settings, again, slot.Name);

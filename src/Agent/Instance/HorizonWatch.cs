@@ -32,25 +32,35 @@ public sealed partial class HorizonWatch(LocalInstance instance, Action answered
     public void Ask(NodeView view)
     {
         if (view.Copies.Unproven.IsEmpty || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == view.Self) return;
-        if (!view.State.Members.TryGetValue(lease.Holder, out Member? primary) || primary.Report.Host.Length == 0 || Interlocked.Exchange(ref busy, 1) == 1)
-            return;
+        List<Member> path = [];
+        foreach (NodeName name in FeedCascades.Relays(view).Add(lease.Holder))
+        {
+            if (!view.State.Members.TryGetValue(name, out Member? member) || member.Report.Host.Length == 0) return;
+            path.Add(member);
+        }
+        if (Interlocked.Exchange(ref busy, 1) == 1) return;
         dueMs = view.NowMs + view.State.Settings.LoopWaitMs;
-        PostgresAddress address = new(primary.Report.Host, primary.Report.Port);
-        _ = Task.Run(() => AskAsync(address, lease.Epoch, view.Copies.Unproven));
+        _ = Task.Run(() => AskAsync(path, lease.Epoch, view.Copies.Unproven, view.NowMs));
     }
 
-    private async Task AskAsync(PostgresAddress primary, Epoch epoch, ImmutableSortedSet<string> feeds)
+    /// <summary>Follows the feedback from this standby to the primary, which is the last member of the path.</summary>
+    private async Task AskAsync(List<Member> path, Epoch epoch, ImmutableSortedSet<string> feeds, long askedMs)
     {
         try
         {
-            long askedMs = BootClock.NowMs;
-            (ImmutableSortedDictionary<string, CatalogHorizon>? horizons,
-                string? error) = await PrimarySlots.ReadHorizonsAsync(primary, instance.Settings, feeds, Limit, CancellationToken.None);
-            if (error is not null && error != lastProblem) LogProblem(error);
-            lastProblem = error ?? "";
-            if (horizons is null) return;
-            string own = Slots.NameOf(instance.Settings.Name);
-            latest = new(epoch, askedMs, horizons.TryGetValue(own, out CatalogHorizon kept) ? kept.Xmin : null, horizons.Remove(own));
+            CatalogHorizons? found = null;
+            for (int hop = 0; hop < path.Count; hop++)
+            {
+                string slot = Slots.NameOf(hop == 0 ? instance.Settings.Name : path[hop - 1].Name);
+                PostgresAddress address = new(path[hop].Report.Host, path[hop].Report.Port);
+                (ImmutableSortedDictionary<string, CatalogHorizon>? horizons, string? error) = await PrimarySlots.ReadHorizonsAsync(
+                    address, instance.Settings, feeds.Add(slot), isRelay: hop < path.Count - 1, Limit, CancellationToken.None);
+                if (error is not null && error != lastProblem) LogProblem(lastProblem = error);
+                if (horizons is null) return;
+                uint? kept = horizons.TryGetValue(slot, out CatalogHorizon horizon) ? horizon.Xmin : null;
+                found = new(epoch, askedMs, found is null ? kept : FeedCascades.Guaranteed(found.Own, kept), horizons.Remove(slot));
+            }
+            (latest, lastProblem) = (found, "");
             answered();
         }
         finally

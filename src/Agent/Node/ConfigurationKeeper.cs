@@ -9,6 +9,7 @@ using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
@@ -26,6 +27,7 @@ internal sealed partial class ConfigurationKeeper
     private readonly CommandWatch commands;
     private readonly DynamicConfigurationWriter copy;
     private (NodeConfiguration Read, long Number) file;
+    private bool sendsFeedback;
     private volatile string failure = "";
     private string settingsTold = "";
     private long userFilesDueMs;
@@ -71,6 +73,12 @@ internal sealed partial class ConfigurationKeeper
             if (instance.Settings.AsStandbyLeader is not null) TakeAgain();
         }
         WatchUserFiles();
+        // This depends on the tags of other members, which change without a new version of the configuration.
+        if (FeedCascades.NeedsFeedback(state, voter.Self) != sendsFeedback)
+        {
+            sendsFeedback = !sendsFeedback;
+            TakeAgain();
+        }
         commands.Look(node, instance.Settings);
         return new(state, file.Number, seen.Server, seen.Data, BootClock.NowMs)
         {
@@ -162,7 +170,8 @@ internal sealed partial class ConfigurationKeeper
     }
 
     /// <summary>The turn goes on with the new settings, and so it waits until the connections of the former ones are closed.</summary>
-    private void Change(PostgresSettings settings) => instance.ChangeAsync(settings).GetAwaiter().GetResult();
+    private void Change(PostgresSettings settings) =>
+        instance.ChangeAsync(settings with { SendsCascadeFeedback = sendsFeedback }).GetAwaiter().GetResult();
 
     /// <summary>What people wrote wrongly in files of their own is left out until they corrected it, of which nobody tells the agent.</summary>
     private void WatchUserFiles()

@@ -28,7 +28,7 @@ internal sealed class PromiseRounds(Voter voter, LocalInstance instance, Func<bo
 
     public bool IsAsking => Volatile.Read(ref asking) == 1;
 
-    /// <summary>Where the holder of the lease said that its slots are, when it had no quorum.</summary>
+    /// <summary>Where the holder of the lease said that its slots are, when it had no quorum. On the holder: where the members are.</summary>
     public ImmutableArray<SlotPosition> SlotsOf(ClusterState state) => toldSlots is var told && state.Lease?.Epoch == told.Epoch ? told.Slots : [];
 
     /// <summary>The rounds to which everybody said yes since the last call.</summary>
@@ -53,7 +53,9 @@ internal sealed class PromiseRounds(Voter voter, LocalInstance instance, Func<bo
         try
         {
             string connect = $"postgres://{own.Host}:{own.Port}/{instance.Settings.Database}";
-            if (await client.AskAsync(asks.Round, connect, slots, voter.Ending)) promised.Enqueue(asks);
+            ConcurrentQueue<(NodeName, TimelineId, Lsn)> answers = new();
+            if (await client.AskAsync(asks.Round, connect, slots, answers.Enqueue, voter.Ending)) promised.Enqueue(asks);
+            toldSlots = new(asks.Round.Question.Epoch, SlotPositions.OfAnswers(own.Timeline, answers));
         }
         finally
         {

@@ -4,10 +4,12 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -48,6 +50,8 @@ internal static class FailsafeEndpoints
         var postgres = api.View.Snapshot.Postgres;
         Lsn reached = Lsn.Reached(postgres?.ReceiveLsn, postgres?.ReplayLsn);
         if (answer.Promise is not null && reached.IsValid) context.Response.Headers["lsn"] = reached.Value.ToString(CultureInfo.InvariantCulture);
+        if (answer.Promise is not null && postgres is { ReplayLsn: { IsValid: true } replayed })
+            context.Response.Headers[FailsafeClient.PositionHeader] = $"{postgres.Timeline.Value} {SlotPlan.ResumesAt(reached, replayed).Value}";
         await Reply.Text(context, answer.Promise is null ? 500 : 200, answer.Text);
     }
 

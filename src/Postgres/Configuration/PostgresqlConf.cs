@@ -96,7 +96,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         foreach ((string name, string value) in EnforcedParameters.Configured(settings)) result[name] = value;
         if (!settings.UnixSocketDirectories.IsEmpty) result["unix_socket_directories"] = string.Join(',', settings.UnixSocketDirectories);
         // Without feedback the primary would remove rows of the system catalogs that a copy needs.
-        if (HasCopies) result["hot_standby_feedback"] = "on";
+        if (HasCopies || settings.SendsCascadeFeedback) result["hot_standby_feedback"] = "on";
         ParameterTranslation.Apply(result, majorVersion, () => ParameterTranslation.SegmentBytesOf(settings.DataDir));
         if (majorVersion >= 13) result.TryAdd("wal_keep_size", "128MB");
         else result.TryAdd("wal_keep_segments", "8");

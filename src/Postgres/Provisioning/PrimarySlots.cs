@@ -9,7 +9,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Postgres.Provisioning;
 
 /// <summary>
-/// What a standby asks its primary about logical slots before version 17, where PostgreSQL does not copy them. It logs in as pg_rewind does, whose user may
+/// What a standby asks its primary about logical slots, where PostgreSQL does not copy them. It logs in as pg_rewind does, whose user may
 /// read the files.
 /// </summary>
 public static class PrimarySlots
@@ -32,31 +32,39 @@ public static class PrimarySlots
         string wanted = string.Join(", ",
             feeds.Select(static feed => $"({Users.Literal(feed.Name)}, {Users.Literal(feed.Plugin)}, {Users.Literal(feed.Database)})"));
         await using NpgsqlCommand command = new($"""
-            SELECT slot_name::text, restart_lsn::text, pg_catalog.pg_read_binary_file('pg_replslot/' || slot_name || '/state')
+            SELECT slot_name::text, restart_lsn::text, pg_catalog.pg_read_binary_file('pg_replslot/' || slot_name || '/state'),
+              {(connection.PostgreSqlVersion.Major >= FeedSlots.CopyingMajor ? "synced" : "false")}
             FROM pg_catalog.pg_replication_slots WHERE {Primary} AND restart_lsn IS NOT NULL AND (slot_name::text, plugin::text, database::text) IN ({wanted})
             """, connection);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
         List<SlotFile> found = [];
-        while (await reader.ReadAsync(timeout)) found.Add(new(reader.GetString(0), Lsn.Parse(reader.GetString(1)), (byte[])reader[2]));
+        while (await reader.ReadAsync(timeout))
+        {
+            SlotFile slot = new(reader.GetString(0), Lsn.Parse(reader.GetString(1)), (byte[])reader[2]);
+            if (reader.GetBoolean(3) && !SlotState.TryClearSynced(slot.State))
+                return (null, $"the state file of slot {slot.Name} has an unknown format; remove this member's replicatefrom tag, so that PostgreSQL copies the slot");
+            found.Add(slot);
+        }
         return ((IReadOnlyList<SlotFile>?)found, (string?)null);
     });
 
     /// <summary>Reads of which transaction on the primary keeps rows of its system catalogs for a standby, and for logical slots.</summary>
     /// <param name="primary">Where.</param>
     /// <param name="settings">The standby.</param>
-    /// <param name="names">The logical slots.</param>
+    /// <param name="names">The standby's physical slot and the logical slots.</param>
+    /// <param name="isRelay">Whether the server is a standby on the way to the primary instead.</param>
     /// <param name="limit">How long it may take.</param>
     /// <param name="cancellation">Ends it.</param>
     /// <returns>What is kept by slot, without those for which nothing is; or null and why.</returns>
     public static async Task<(ImmutableSortedDictionary<string, CatalogHorizon>? Horizons, string? Error)> ReadHorizonsAsync(
-        PostgresAddress primary, PostgresSettings settings, IEnumerable<string> names, TimeSpan limit, CancellationToken cancellation) =>
+        PostgresAddress primary, PostgresSettings settings, IEnumerable<string> names, bool isRelay, TimeSpan limit, CancellationToken cancellation) =>
         await LeaderInspection.AskAsync(primary, limit, cancellation, async timeout =>
     {
         await using LocalServer server = LocalServer.ForRewind(primary, settings, limit);
         await using NpgsqlConnection connection = await server.OpenAsync(timeout);
         await using NpgsqlCommand command = new($"""
             SELECT slot_name::text, catalog_xmin::text, coalesce(confirmed_flush_lsn, '0/0')::text FROM pg_catalog.pg_replication_slots
-            WHERE {Primary} AND catalog_xmin IS NOT NULL AND slot_name IN ({string.Join(", ", names.Append(Slots.NameOf(settings.Name)).Select(Users.Literal))})
+            WHERE {(isRelay ? "NOT " : "")}{Primary} AND catalog_xmin IS NOT NULL AND slot_name IN ({string.Join(", ", names.Select(Users.Literal))})
             """, connection);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
         var found = ImmutableSortedDictionary.CreateBuilder<string, CatalogHorizon>(StringComparer.Ordinal);

@@ -301,7 +301,8 @@ public sealed record RenewIncarnationAction : NodeAction
 /// <summary>Restart a standby with copies of logical slots that its primary has.</summary>
 /// <param name="Leader">The primary.</param>
 /// <param name="Names">The slots.</param>
-public sealed record CopySlotsAction(NodeName Leader, ImmutableArray<string> Names) : NodeAction
+/// <param name="Upstream">The member that the standby streams from.</param>
+public sealed record CopySlotsAction(NodeName Leader, ImmutableArray<string> Names, NodeName Upstream) : NodeAction
 {
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.CopySlots;

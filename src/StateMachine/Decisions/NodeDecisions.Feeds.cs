@@ -11,24 +11,25 @@ public static partial class NodeDecisions
     private const long CopyTurnMs = 10_000;
 
     /// <summary>
-    /// Before version 17 PostgreSQL copies no logical slots to standbys. The agent copies their files, which needs a restart; null when there is nothing to
+    /// Where PostgreSQL does not copy logical slots to a standby, the agent copies their files, which needs a restart; null when there is nothing to
     /// copy. One replica after the other does it, by name, so that there is always one to read from.
     /// </summary>
     private static Decision? CopyFeeds(NodeView view, NodeName upstream)
     {
-        if (view.State.Settings.Pause || upstream != view.State.Leader || TooSoon(view, ActionKind.CopySlots)) return null;
+        if (view.State.Settings.Pause || view.State.Leader is not { } leader || TooSoon(view, ActionKind.CopySlots)) return null;
         ImmutableArray<string> missing = FeedSlots.Uncopied(view);
-        if (missing.IsEmpty || IsTurnOfAnother(view, upstream)) return null;
+        if (missing.IsEmpty || IsTurnOfAnother(view, leader)) return null;
         return LeaveSetFirst(view,
-            Decision.Do(NodeRule.FollowCopySlots, $"logical slots are copied from {upstream} ({string.Join(", ", missing)}), for which PostgreSQL is restarted",
-            new RunAction(new CopySlotsAction(upstream, missing))));
+            Decision.Do(NodeRule.FollowCopySlots, $"logical slots are copied from {leader} ({string.Join(", ", missing)}), for which PostgreSQL is restarted",
+            new RunAction(new CopySlotsAction(leader, missing, upstream))));
     }
 
-    private static bool IsTurnOfAnother(NodeView view, NodeName upstream)
+    private static bool IsTurnOfAnother(NodeView view, NodeName leader)
     {
         return view.Copies.LackingSinceMs is { } since && view.NowMs - since < CopyTurnMs * view.State.Members.Values.Count(IsBefore);
 
-        bool IsBefore(Member member) => member.Presence == MemberPresence.Alive && member.Name != upstream
-            && string.CompareOrdinal(member.Name.Value, view.Self.Value) < 0 && MemberTags.Of(member.Report).FailoverPriority > 0;
+        bool IsBefore(Member member) => member.Presence == MemberPresence.Alive && member.Name != leader
+            && string.CompareOrdinal(member.Name.Value, view.Self.Value) < 0 && MemberTags.Of(member.Report) is { FailoverPriority: > 0 } tags
+            && (!FeedSlots.ServerCopies(view) || tags.ReplicateFrom is not null);
     }
 }

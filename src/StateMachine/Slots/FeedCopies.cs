@@ -17,7 +17,8 @@ public sealed record CatalogHorizons(Epoch Epoch, long AskedMs, uint? Own, Immut
 public readonly record struct CatalogHorizon(uint Xmin, Lsn Position);
 
 /// <summary>
-/// Which copies of logical slots nothing is missing for, before version 17. A copy is read with the rows of the system catalogs as they were at its position,
+/// Which copies of logical slots nothing is missing for, where the agent copies.
+/// A copy is read with the rows of the system catalogs as they were at its position,
 /// and only what this standby tells its primary (<c>hot_standby_feedback</c>) keeps vacuum there from removing them. That begins a while after the copy was
 /// made; until then they are kept for the slot on the primary alone, which moves on.
 /// </summary>
@@ -42,6 +43,7 @@ public sealed record FeedCopies
     public long? LackingSinceMs { get; private init; }
 
     private (Epoch Epoch, long PostmasterStart, long SinceMs) Life { get; init; }
+    private ImmutableArray<NodeName> Relays { get; init; } = [];
     private bool IsInterrupted { get; init; }
     /// <summary>From which position on copies can be read; 0/0 for one for which everything is there that it asks for.</summary>
     private ImmutableSortedDictionary<string, Lsn> Proven { get; init; } = ImmutableSortedDictionary.Create<string, Lsn>(StringComparer.Ordinal);
@@ -57,7 +59,7 @@ public sealed record FeedCopies
 
     /// <summary>Takes note of the copies, and of what the primary keeps. What a promoted standby has of them stays as it was then.</summary>
     public FeedCopies Observe(NodeView view) =>
-        FeedSlots.ServerCopies(view) || !view.State.Settings.CopiesLogicalSlots ? None
+        !FeedSlots.AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots ? None
         : view.Server is StandbyServer standby ? Observe(view, standby)
         : this;
 
@@ -70,9 +72,10 @@ public sealed record FeedCopies
         if (view.State.Lease is not { } lease || lease.Holder == view.Self)
             return view.State.LatestPromotion?.Node != view.Self ? WithUnproven(copies) : this;
         bool isSame = Life.Epoch == lease.Epoch && Life.PostmasterStart == view.PostmasterStartUnixUs;
-        FeedCopies next = isSame && !(IsInterrupted && standby.IsStreaming)
+        ImmutableArray<NodeName> relays = FeedCascades.Relays(view);
+        FeedCopies next = isSame && !(standby.IsStreaming && (IsInterrupted || !relays.SequenceEqual(Relays)))
             ? this
-            : new() { Life = (lease.Epoch, view.PostmasterStartUnixUs, view.NowMs), LackingSinceMs = isSame ? LackingSinceMs : null };
+            : new() { Life = (lease.Epoch, view.PostmasterStartUnixUs, view.NowMs), Relays = relays, LackingSinceMs = isSame ? LackingSinceMs : null };
         if (next.IsInterrupted == standby.IsStreaming) next = next with { IsInterrupted = !standby.IsStreaming };
         bool lacks = feeds.Any(feed => FeedSlots.IsThere(lease, feed) && !copies.Exists(copy => copy.Name == feed));
         if (lacks != next.LackingSinceMs is not null) next = next with { LackingSinceMs = lacks ? view.NowMs : null };

@@ -19,6 +19,10 @@ public static class FeedSlots
     /// <summary>Whether the server of a node copies logical slots by itself.</summary>
     public static bool ServerCopies(NodeView view) => view.Report.ServerVersion is 0 or >= CopyingMajor * 10_000;
 
+    /// <summary>Whether the agent copies them: before version 17, and to cascading replicas, which PostgreSQL cannot synchronize.</summary>
+    public static bool AgentCopies(NodeView view) =>
+        !ServerCopies(view) || view is { Report.ServerVersion: > 0, Traits: { ReplicateFrom: not null, NoStream: false } };
+
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
     public static bool AreGuarded(NodeView view) => view.State.Settings.CopiesLogicalSlots && ServerCopies(view);
 
@@ -63,7 +67,7 @@ public static class FeedSlots
     /// <param name="mayDrop">Whether that may be dropped.</param>
     internal static SlotDuty DutyOf(NodeView view, PermanentSlot feed, ReplicationSlot? slot, bool mayDrop)
     {
-        if (view.Server is StandbyServer standby && !ServerCopies(view)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
+        if (view.Server is StandbyServer standby && AgentCopies(view)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
         (SlotStep step, SlotRule rule) = view.Server is PrimaryServer primary
             ? slot is not null && mayDrop && IsGivenUp(view, slot, primary.WriteLsn) ? (SlotStep.Drop, SlotRule.GivenUp) : OnPrimary(view, feed, slot)
             : OnStandby(slot, mayDrop);
@@ -92,9 +96,9 @@ public static class FeedSlots
     public static bool HasStaleCopies(NodeView view) =>
         view.Server is StandbyServer && (!view.Traits.FollowsPrimary || view.State.Settings.IsStandbyCluster) && view.Slots.Any(static slot => slot.IsSynced);
 
-    /// <summary>The logical slots that the primary has and this standby has no copy of, which its agent is to make; none from version 17 on.</summary>
+    /// <summary>The logical slots that the primary has and this standby has no copy of, which its agent is to make.</summary>
     public static ImmutableArray<string> Uncopied(NodeView view) =>
-        ServerCopies(view) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
+        !AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
 
     private static ImmutableArray<string> Uncopied(NodeView view, LeaderLease lease) =>
         [.. SlotPlan.Of(view).Where(duty => duty.Rule == SlotRule.Uncopied && IsThere(lease, duty.Name)).Select(static duty => duty.Name)];
@@ -111,7 +115,7 @@ public static class FeedSlots
         foreach (string feed in feeds)
         {
             if (copies.Unproven.Contains(feed) || view.Slots.FirstOrDefault(slot => slot.Name == feed) is not { IsPhysical: false } copy || IsSpent(copy)
-                || (ServerCopies(view) && !copy.IsSynced)) return true;
+                || copy.IsSynced == AgentCopies(view)) return true;
         }
         return false;
     }
@@ -197,13 +201,15 @@ public static class FeedSlots
     private static SlotDuty OfCopy(NodeView view, PermanentSlot feed, ReplicationSlot? slot, Lsn replayed, bool mayDrop)
     {
         SlotDuty Do(SlotStep step, SlotRule rule) => new(feed.Name, SlotOwner.Permanent, step, rule) { Feed = feed };
-        if (slot is null || (IsOf(feed, slot) && IsSpent(slot))) return Do(SlotStep.Keep, SlotRule.Uncopied);
+        // A copy that PostgreSQL made before this member got replicatefrom cannot be advanced.
+        if (slot is null || slot.IsSynced || (IsOf(feed, slot) && IsSpent(slot))) return Do(SlotStep.Keep, SlotRule.Uncopied);
         if (!IsOf(feed, slot)) return Do(mayDrop && !slot.Active ? SlotStep.Drop : SlotStep.Keep, SlotRule.InTheWay);
         // The primary has none any more, and says so itself.
         if (mayDrop && view.State.Lease is { OwnRenewal: true } lease && !IsThere(lease, feed.Name) && IsGivenUp(view, slot, replayed))
             return Do(SlotStep.Drop, SlotRule.GivenUp);
         SlotRule rule = view.Copies.Unproven.Contains(feed.Name) ? SlotRule.Unproven : SlotRule.Followed;
-        Lsn told = view.State.Lease?.Slots.FirstOrDefault(position => position.Name == feed.Name)?.Position ?? default;
+        Lsn told = Lsn.Max(
+            SlotPlan.PositionIn(view.State.Lease?.Slots ?? [], feed.Name) ?? default, SlotPlan.PositionIn(view.ToldSlots, feed.Name) ?? default);
         Lsn reached = told < replayed ? told : replayed, at = slot.ConfirmedFlushLsn ?? default;
         if (reached > at) return Do(SlotStep.Advance, rule) with { Position = reached };
         // To where it is already: what it has read is read once more.

@@ -79,8 +79,7 @@ public static class SlotPlan
             if (slot.Name == own || !IsOfCluster(slot, settings)) continue;
             if (slot.IsLogical)
             {
-                // A cascaded member gets no copies: they are taken from a primary only.
-                if (settings.CopiesLogicalSlots && (leads || view.Traits.FollowsPrimary))
+                if (settings.CopiesLogicalSlots && (leads || !view.Traits.NoStream))
                     wanted.TryAdd(slot.Name, new(SlotOwner.Permanent, null, leads, null) { Feed = slot });
                 continue;
             }
@@ -105,13 +104,10 @@ public static class SlotPlan
     /// The earliest position at which a standby may resume streaming. After a restart it requests an incomplete record again from its start. That start is
     /// not before the replay position, and not more than the length of the largest record before the received position.
     /// </summary>
-    private static Lsn ResumesAt(MemberReport report)
+    public static Lsn ResumesAt(Lsn reached, Lsn replayed)
     {
         const ulong LargestRecordBytes = 1UL << 30;
-        ulong reached = report.ReachedLsn.Value;
-        return report.ReplayLsn is { IsValid: true } replayed
-            ? Lsn.Max(replayed, new(reached - Math.Min(reached, LargestRecordBytes)))
-            : report.ReachedLsn;
+        return replayed.IsValid ? Lsn.Max(replayed, new(reached.Value - Math.Min(reached.Value, LargestRecordBytes))) : reached;
     }
 
     /// <summary>
@@ -124,7 +120,7 @@ public static class SlotPlan
         if (!view.StateIsCurrent) return null;
         // Until it is promoted its lease says where the last leader wrote, which may have had more.
         if (member.Name == state.Leader) return state is { Leadership: Led, Lease: { KnownLsn.IsValid: true } lease } ? lease.KnownLsn : null;
-        Lsn reached = ResumesAt(member.Report);
+        Lsn reached = ResumesAt(member.Report.ReachedLsn, member.Report.ReplayLsn);
         if (state.LatestPromotion is { } latest && member.Report.Timeline < latest.Timeline && reached.IsValid)
         {
             if (NodeDecisions.WhereLeft(state, member.Report.Timeline) is not { IsValid: true } left) return null;
@@ -137,7 +133,7 @@ public static class SlotPlan
     }
 
     /// <summary>Where the primary says that a slot is.</summary>
-    private static Lsn? PositionIn(ImmutableArray<SlotPosition> told, string name)
+    internal static Lsn? PositionIn(ImmutableArray<SlotPosition> told, string name)
     {
         foreach (SlotPosition slot in told) if (slot.Name == name) return slot.Position;
         return null;
@@ -210,5 +206,5 @@ public static class SlotPlan
         && !IsIgnored(view, slot);
 
     /// <summary>PostgreSQL moves a slot no further than this: what a primary has written, what a standby has replayed.</summary>
-    private static Lsn EndOf(NodeView view) => view.Server is PrimaryServer primary ? primary.WriteLsn : ((StandbyServer)view.Server).ReplayLsn;
+    internal static Lsn EndOf(NodeView view) => view.Server is PrimaryServer primary ? primary.WriteLsn : ((StandbyServer)view.Server).ReplayLsn;
 }

@@ -58,18 +58,28 @@ public static class SlotPositions
     ];
 
     /// <summary>
-    /// What the holder tells in the questions of failsafe mode, as Patroni does: all physical slots and, under its own slot's name, itself. Without it the
-    /// others would keep WAL for as long as there is no quorum.
+    /// What the holder tells in the questions of failsafe mode, as Patroni does: all physical slots, the permanent logical ones and, under its own
+    /// slot's name, itself. Without it the others would keep WAL for as long as there is no quorum.
     /// </summary>
     public static ImmutableArray<SlotPosition> WithoutQuorum(NodeView view)
     {
-        if (view.Server is not PrimaryServer primary) return view.State.Lease?.Slots ?? [];
+        if (view.Server is not (PrimaryServer or StandbyServer)) return view.State.Lease?.Slots ?? [];
         string own = SlotNames.Of(view.Self);
         return
         [
-            .. view.Slots.Where(slot => slot is { IsPhysical: true, RestartLsn.IsValid: true } && slot.Name != own)
-                .Select(static slot => new SlotPosition(slot.Name, slot.RestartLsn!.Value)),
-            new(own, primary.WriteLsn),
+            .. view.Slots.Where(slot => slot.Position is { IsValid: true } && slot.Name != own && (slot.IsPhysical || IsPermanent(slot.Name)))
+                .Select(static slot => new SlotPosition(slot.Name, slot.Position!.Value)),
+            new(own, SlotPlan.EndOf(view)),
         ];
+
+        bool IsPermanent(string name) => view.State.Settings.PermanentSlots.Any(slot => slot.IsLogical && slot.Name == name);
     }
+
+    /// <summary>
+    /// The positions to which the holder may advance member slots, from the answers in failsafe mode. A member on another
+    /// timeline may have WAL that is not the holder's, so its position does not count.
+    /// </summary>
+    public static ImmutableArray<SlotPosition> OfAnswers(
+        TimelineId own, IEnumerable<(NodeName Member, TimelineId Timeline, Lsn ResumesAt)> answers) =>
+        [.. answers.Where(answer => answer.Timeline == own).Select(static answer => new SlotPosition(SlotNames.Of(answer.Member), answer.ResumesAt))];
 }

@@ -311,7 +311,7 @@ public sealed class SecurityTests : IDisposable
         using var client = new FailsafeClient(configuration, null, NullLogger.Instance);
         LeaderLease lease = standby.Cluster.Lease;
         var round = new FailsafeRound(new(lease.Holder, lease.Epoch, 7000), [(new("node1"), $"https://localhost:{host.Port}/patroni")], [], 5000);
-        Assert.Equal(hasCertificate, await client.AskAsync(round, "postgres://h:5432/postgres", [], CancellationToken.None));
+        Assert.Equal(hasCertificate, await client.AskAsync(round, "postgres://h:5432/postgres", [], static _ => { }, CancellationToken.None));
         Assert.Equal(hasCertificate, standby.Promise is not null);
     }
 
@@ -326,10 +326,10 @@ public sealed class SecurityTests : IDisposable
         using var standby = new TcpListener(IPAddress.Loopback, 0);
         standby.Start();
         var round = new FailsafeRound(new(new("node0"), new(1, 2), 7000), [(new("node1"), $"http://{standby.LocalEndpoint}/patroni")], [], 60_000);
-        Task<bool> before = client.AskAsync(round, "postgres://h:5432/postgres", [], CancellationToken.None);
+        Task<bool> before = client.AskAsync(round, "postgres://h:5432/postgres", [], static _ => { }, CancellationToken.None);
         using Socket first = await standby.AcceptSocketAsync();
         Assert.Empty(configuration.Reload().Problems);
-        Task<bool> after = client.AskAsync(round, "postgres://h:5432/postgres", [], CancellationToken.None);
+        Task<bool> after = client.AskAsync(round, "postgres://h:5432/postgres", [], static _ => { }, CancellationToken.None);
         using Socket second = await standby.AcceptSocketAsync();
         byte[] answer = Encoding.ASCII.GetBytes($"HTTP/1.1 200 OK\r\nContent-Length: {FailsafePromises.Accepted.Length}\r\n\r\n{FailsafePromises.Accepted}");
         await first.SendAsync(answer);

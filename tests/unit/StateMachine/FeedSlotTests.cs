@@ -70,7 +70,7 @@ public sealed class FeedSlotTests
         Assert.Equal("Keep Missing", Feed(View(cluster, "b")));
         Assert.Equal("Keep Copy", Feed(View(cluster, "b", Made with { IsSynced = true })));
         Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { FailoverPriority = 0 } }));
-        Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { ReplicateFrom = new("c") } }));
+        Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { NoStream = true } }));
         Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { NoStream = true } }));
     }
 
@@ -414,7 +414,8 @@ public sealed class FeedSlotTests
         Assert.Empty(FeedSlots.Trouble(view));
         view = view with { Traits = new() { ReplicateFrom = new("c") } };
         Assert.Contains("restart it, and they are dropped", FeedSlots.Trouble(view));
-        Assert.Equal("Keep StaleCopy", Feed(view));
+        Assert.Equal("Keep Uncopied", Feed(view));
+        Assert.Equal("Keep StaleCopy", Feed(view with { Traits = new() { NoStream = true } }));
     }
 
     /// <summary>A stop does not wait for consumers that get the rest elsewhere; others would lose it.</summary>
@@ -581,5 +582,43 @@ public sealed class FeedSlotTests
         string? said = UnsupportedSettings.Refusal(DynamicConfiguration.Patch(Logical, patch)!, Logical, patch);
         if (refusal is null) Assert.Null(said);
         else Assert.StartsWith(refusal, said);
+    }
+
+    [Theory]
+    [InlineData(150008)]
+    [InlineData(170002)]
+    public void A_cascading_replica_gets_a_copy_that_is_ready_only_for_its_present_path(int version)
+    {
+        TestCluster cluster = Cluster();
+        Renew(cluster, View(cluster, "a", Made));
+        Report(cluster, "b", """{"nofailover":true}""");
+        Assert.False(FeedCascades.NeedsFeedback(cluster.State, B));
+        Report(cluster, "c", """{"replicatefrom":"b"}""");
+        Assert.Equal(["b", "c"], cluster.State.Members.Keys.Where(name => FeedCascades.NeedsFeedback(cluster.State, name)).Select(static name => name.Value));
+
+        NodeView direct = View(cluster, "c", Copy) with { Traits = new() { ReplicateFrom = B }, Horizons = Kept(cluster, 640, 700, 601) };
+        direct = direct with { Report = direct.Report with { ServerVersion = version } };
+        NodeView cascaded = direct with { NowMs = 2, Server = (StandbyServer)direct.Server with { Upstream = B } };
+        Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(cascaded with { Slots = [] })));
+        Assert.Equal(B, Assert.Single(FeedCascades.Relays(cascaded)));
+        FeedCopies copies = FeedCopies.None.Observe(direct);
+        Assert.False(FeedSlots.AreUnready(direct, copies));
+        Assert.True(FeedSlots.AreUnready(cascaded, copies.Observe(cascaded)));
+        Assert.Null(FeedCascades.Guaranteed(null, 700));
+        Assert.Equal(5u, FeedCascades.Guaranteed(uint.MaxValue, 5));
+    }
+
+    [Fact]
+    public void Slots_advance_by_the_questions_and_answers_of_failsafe_mode()
+    {
+        TestCluster cluster = Cluster();
+        Report(cluster, "c", """{"replicatefrom":"b"}""");
+        Renew(cluster, Old(View(cluster, "a", Copy)));
+        NodeView primary = Old(View(cluster, "a", Copy with { ConfirmedFlushLsn = new(800) }, Standby("c", active: false)));
+        Assert.Equal(new Lsn(800), Target(Old(View(cluster, "b", Copy)) with { ToldSlots = SlotPositions.WithoutQuorum(primary) }, "feed"));
+        Assert.Equal(End, Target(primary with { ToldSlots = SlotPositions.OfAnswers(new(1), [(new("c"), new(1), End)]) }, "c"));
+        Assert.Empty(SlotPositions.OfAnswers(new(2), [(new("c"), new(1), End)]));
+
+        static Lsn Target(NodeView view, string slot) => SlotPlan.Of(view).Single(duty => duty.Name == slot).Position;
     }
 }
