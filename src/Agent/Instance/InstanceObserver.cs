@@ -293,7 +293,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         {
             ArchiveWaiting = waiting,
             ArchivingFails = archive.Fails(status.Archiver, waiting, began),
-            TurnedAway = status is { InRecovery: true, Receiver: not { IsStreaming: true }, PrimaryConninfo.Length: > 0 } ? logRead.Refusal : "",
+            TurnedAway = WhyNotStreaming(status).Refusal,
             Beginning = server is StandbyServer standby ? BeginningOf(standby) : null,
         };
     }
@@ -323,20 +323,25 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private static Lsn? Refused(InstanceStatus status) =>
         status is { RecoveryRetries: true, ReplayPaused: false, ReceiveLsn: { } received, ReplayLsn: { } replayed } && received > replayed ? received : null;
 
-    /// <summary>Only its log says why a standby does not stream. Read now and then, while it does not.</summary>
-    private (string MissingSegment, string SlotProblem) WhyNotStreaming(InstanceStatus status)
+    /// <summary>Why a standby does not stream. An English log tells that soonest; otherwise the upstream is asked.</summary>
+    private StreamProblem WhyNotStreaming(InstanceStatus status)
     {
-        if (status.Receiver is { IsStreaming: true } || status.PrimaryConninfo.Length == 0) return ("", "");
-        if (BootClock.NowMs - logRead.AtMs >= LogIntervalMs)
+        if (status.Receiver is { IsStreaming: true } || status.PrimaryConninfo.Length == 0)
         {
-            string log = instance.Controller.ReadLog();
-            logRead = (ReplicationLog.Read(log), ReplicationLog.Refusal(log), BootClock.NowMs);
+            upstream.Reset();
+            return StreamProblem.None;
         }
-        return logRead.Found;
+        if (BootClock.NowMs - logRead.AtMs >= LogIntervalMs) logRead = (StreamProblem.InLog(instance.Controller.ReadLog()), BootClock.NowMs);
+        return logRead.Found != StreamProblem.None ? logRead.Found : Probe(status);
     }
 
+    private StreamProblem Probe(InstanceStatus status) =>
+        upstream.Look((status.PostmasterStartTime, status.PrimaryConninfo, status.ReplayLsn), BootClock.NowMs,
+            status.RecoveryRetries ? limit => UpstreamProbe.RunAsync(instance.Settings, status, limit) : null);
+
     private const long LogIntervalMs = 5_000;
-    private ((string MissingSegment, string SlotProblem) Found, string Refusal, long AtMs) logRead = (("", ""), "", -LogIntervalMs);
+    private readonly UpstreamMonitor upstream = new();
+    private (StreamProblem Found, long AtMs) logRead = (StreamProblem.None, -LogIntervalMs);
 
     private void WatchExit(Postmaster postmaster)
     {

@@ -6,12 +6,14 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Agent.Instance;
 
 /// <summary>
-/// Finds out why a standby does not become consistent. A restored backup accepts no connections until it has its WAL, so only its log can tell.
+/// Finds out why a standby does not become consistent. A restored backup accepts no connections until it has its WAL, so only its log or its
+/// upstream can tell.
 /// </summary>
-/// <param name="readLog">Reads the end of PostgreSQL's log. It is called outside of the HA loop, because the disk may hang.</param>
-internal sealed class StartingStandbyMonitor(Func<string> readLog)
+/// <param name="instance">The instance. Its log is read outside of the HA loop, because the disk may hang.</param>
+internal sealed class StartingStandbyMonitor(LocalInstance instance)
 {
     private const long PatienceMs = 5_000, IntervalMs = 1_000;
+    private readonly UpstreamMonitor upstream = new();
     private Task<string>? reading;
     private long readAtMs;
     private MemberProblem? found;
@@ -29,22 +31,26 @@ internal sealed class StartingStandbyMonitor(Func<string> readLog)
         if (reading is { IsCompleted: true } done)
         {
             // Refused connections can push the last attempt to stream out of the part that is read.
-            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = ProblemIn(done.Result);
+            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = Describe(StreamProblem.InLog(done.Result));
             reading = null;
         }
-        if (reading is null && nowMs - readAtMs >= IntervalMs) (reading, readAtMs) = (Task.Run(readLog), nowMs);
-        return found;
+        if (reading is null && nowMs - readAtMs >= IntervalMs) (reading, readAtMs) = (Task.Run(instance.Controller.ReadLog), nowMs);
+        return found ?? Probe(starting.SinceMs, nowMs);
     }
+
+    private MemberProblem? Probe(long sinceMs, long nowMs) => instance.Controller.Current is { } postmaster
+        ? Describe(upstream.Look(sinceMs, nowMs, limit => UpstreamProbe.RunAsync(instance.Settings, postmaster, limit)))
+        : null;
 
     /// <summary>The problem of a standby whose upstream refuses the connection.</summary>
     public static MemberProblem? Refused(string reason) =>
         reason.Length == 0 ? null : new(ProblemCodes.ReplicationRefused, $"it gets no WAL, because whom it follows turns it away: {reason}");
 
-    private static MemberProblem? ProblemIn(string log) => ReplicationLog.Read(log) switch
+    private static MemberProblem? Describe(StreamProblem problem) => (problem.MissingSegment, problem.SlotProblem) switch
     {
         ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because its upstream has removed WAL segment "
             + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit --force'"),
         (_, { Length: > 0 } slot) => StreamTracker.OfSlot("its upstream", slot),
-        _ => Refused(ReplicationLog.Refusal(log)),
+        _ => Refused(problem.Refusal),
     };
 }

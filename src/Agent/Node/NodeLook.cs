@@ -19,7 +19,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
     private const int ReadingLimitMs = 20;
     private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows until that is fixed: see PostgreSQL's log";
-    private readonly StartingStandbyMonitor starting = new(() => parts.Instance.Controller.ReadLog());
+    private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
 
     /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>

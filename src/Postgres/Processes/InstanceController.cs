@@ -141,15 +141,20 @@ public sealed partial class InstanceController : IDisposable
     public async Task<StartProgress> WaitReadyAsync(Postmaster postmaster, TimeSpan timeout, CancellationToken cancellation = default)
     {
         long begin = Stopwatch.GetTimestamp();
+        using ShutdownWatch shutdown = new(DataDir);
         while (true)
         {
             if (postmaster.Exited.IsCompleted)
             {
                 bool hasTidiedUp = !File.Exists(Path.Combine(DataDir, PostmasterPidFile.FileName));
-                return new StartProgress.Exited(await postmaster.Exited, await LastWordsAsync(postmaster)) { HasTidiedUp = hasTidiedUp };
+                return new StartProgress.Exited(await postmaster.Exited, await LastWordsAsync(postmaster))
+                { HasTidiedUp = hasTidiedUp, WasAskedToStop = shutdown.WasRequested() };
             }
-            if (PostmasterPidFile.Read(DataDir) is { State: PostmasterState.Ready or PostmasterState.Standby } file && file.Pid == postmaster.Pid)
-                return new StartProgress.Ready();
+            if (PostmasterPidFile.Read(DataDir) is { } file && file.Pid == postmaster.Pid)
+            {
+                if (file.State is PostmasterState.Ready or PostmasterState.Standby) return new StartProgress.Ready();
+                shutdown.Attach();
+            }
             if (Stopwatch.GetElapsedTime(begin) >= timeout) return new StartProgress.StillStarting();
             await Task.WhenAny(postmaster.Exited, Task.Delay(ReadyPoll, cancellation));
             cancellation.ThrowIfCancellationRequested();

@@ -142,12 +142,15 @@ public abstract record StartProgress
         /// <summary>Whether it took its postmaster.pid away, which one that is killed leaves.</summary>
         public bool HasTidiedUp { get; init; }
 
+        /// <summary>Whether its postmaster.pid showed a shutdown request.</summary>
+        public bool WasAskedToStop { get; init; }
+
         /// <summary>
         /// Whether it gave up by itself: whoever stopped or killed it meant it. How it exited is not known, because its guard's child is not ours, and its log
         /// may be in any language (lc_messages).
         /// </summary>
         public bool GaveUp =>
-            Exit is { Signal: null, Code: not 0 } && !LastLogLines.Contains(" shutdown request", StringComparison.Ordinal)
+            Exit is { Signal: null, Code: not 0 } && !WasAskedToStop && !LastLogLines.Contains(" shutdown request", StringComparison.Ordinal)
                 && (HasTidiedUp || LastLogLines.Split('\n').Any(SaysWhy));
 
         /// <summary>The line that says why, of this postmaster alone; one that was killed wrote none, and an older line would name a wrong cause.</summary>
@@ -157,6 +160,8 @@ public abstract record StartProgress
             {
                 string[] lines = LastLogLines.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
                 int why = Array.FindLastIndex(lines, SaysWhy);
+                // Some languages translate FATAL. The cause is then among the last lines, but usually not the very last.
+                if (why < 0 && GaveUp && lines.Length > 0) return string.Join(" ", lines.TakeLast(4));
                 if (why < 0) return lines.LastOrDefault() ?? $"it wrote nothing to its log ({Exit})";
                 // Of a configuration file, pg_hba.conf included, the last line names nothing but the file; what is wrong in it stands above.
                 bool isFile = lines[why].Contains("contains errors", StringComparison.Ordinal)

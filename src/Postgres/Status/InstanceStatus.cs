@@ -160,6 +160,6 @@ public enum ServerPhase
     StartingUp,
     /// <summary>"the database system is shutting down".</summary>
     ShuttingDown,
-    /// <summary>"the database system is in recovery mode": it restarts after a crash of a backend.</summary>
+    /// <summary>It ended the session to restart after a crash of a backend.</summary>
     CrashRestart,
 }

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Npgsql;
+using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Status;
 
@@ -100,7 +101,7 @@ public sealed class StatusReader : IAsyncDisposable
         else if (disposed && Interlocked.Exchange(ref this.session, null) is { } late) await late.DisposeAsync();
     }
 
-    private static StatusResult Classify(Exception e, long begin) => e switch
+    private StatusResult Classify(Exception e, long begin) => e switch
     {
         PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow or PostgresErrorCodes.AdminShutdown or PostgresErrorCodes.CrashShutdown } p =>
             new StatusResult.NotAccepting(PhaseOf(p), p.MessageText),
@@ -114,11 +115,11 @@ public sealed class StatusReader : IAsyncDisposable
     private static string Texts(Exception e) =>
         e.InnerException is { } inner && !e.Message.Contains(inner.Message, StringComparison.Ordinal) ? $"{e.Message.TrimEnd('.')}: {Texts(inner)}" : e.Message;
 
-    // The server gives its phases one SQLSTATE. Its texts are stable but translated (lc_messages), so what is not recognised counts as starting up.
-    private static ServerPhase PhaseOf(PostgresException e) =>
-        e.SqlState is PostgresErrorCodes.AdminShutdown
-            || e.Routine == "ProcessStartupPacket" && e.MessageText.Contains("shutting down", StringComparison.Ordinal) ? ServerPhase.ShuttingDown
-        : e.SqlState is PostgresErrorCodes.CrashShutdown || e.MessageText.Contains("in recovery mode", StringComparison.Ordinal) ? ServerPhase.CrashRestart
+    // All phases have the same SQLSTATE, and the message is translated (lc_messages). The file is gone once a shutdown has finished.
+    private ServerPhase PhaseOf(PostgresException e) =>
+        e.SqlState is PostgresErrorCodes.CrashShutdown ? ServerPhase.CrashRestart
+        : e.SqlState is PostgresErrorCodes.AdminShutdown || PostmasterPidFile.Read(settings.DataDir) is null or { State: PostmasterState.Stopping }
+            ? ServerPhase.ShuttingDown
         : ServerPhase.StartingUp;
 
     /// <inheritdoc/>

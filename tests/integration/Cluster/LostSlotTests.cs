@@ -13,6 +13,9 @@ public sealed class LostSlotTests
         await using var cluster = new TestCluster(ClusterOptions.Calm with { DataNodes = 2, Witness = true });
         JsonNode parameters = cluster.Document["bootstrap"]!["dcs"]!["postgresql"]!["parameters"]!;
         (parameters["max_slot_wal_keep_size"], parameters["wal_keep_size"]) = ("1MB", "16MB");
+        // The diagnosis must not depend on an English log. LANGUAGE selects the translation without an installed locale.
+        parameters["lc_messages"] = "C.UTF-8";
+        foreach (TestNode node in cluster.DataNodes) node.Prefix = ["env", "LANGUAGE=de"];
         cluster.WriteFile();
         await cluster.RunAsync(async () =>
         {
