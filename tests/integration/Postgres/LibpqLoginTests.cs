@@ -1,7 +1,12 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using Npgsql;
 using Npgsql.Replication;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
@@ -120,6 +125,30 @@ public sealed class LibpqLoginTests
                 async () => issuer.WasContacted || await cluster.FindOnlyAsync(static node => node.StreamsAsync()) is not null);
             Assert.False(issuer.WasContacted);
         });
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Requests_to_the_REST_API_download_no_issuer(bool insecure)
+    {
+        using SilentIssuer issuer = new();
+        (string certificate, string key) = issuer.Issue("localhost", 1);
+        using TcpListener listener = new(IPAddress.Loopback, 0);
+        listener.Start();
+        using TcpClient outgoing = new();
+        await outgoing.ConnectAsync((IPEndPoint)listener.LocalEndpoint);
+        using TcpClient incoming = await listener.AcceptTcpClientAsync();
+        await using SslStream client = new(outgoing.GetStream()), server = new(incoming.GetStream());
+        SslClientAuthenticationOptions options = NodeRequestTls.Of(
+            new() { Authentication = null, Insecure = false, CaCert = null, CertFile = null, KeyFile = null, KeyFilePassword = null }, insecure);
+        options.TargetHost = "localhost";
+        _ = server.AuthenticateAsServerAsync(new SslServerAuthenticationOptions
+        {
+            ServerCertificateContext = SslStreamCertificateContext.Create(X509Certificate2.CreateFromPemFile(certificate, key), null, offline: true),
+        });
+        Assert.Equal(insecure, await Record.ExceptionAsync(() => client.AuthenticateAsClientAsync(options)) is null);
+        Assert.False(issuer.WasContacted);
     }
 
     /// <summary>A login that times out on a busy machine is repeated.</summary>
