@@ -12,6 +12,9 @@ namespace Patroni.Raft.Api.Documents;
 /// </summary>
 internal static class MemberKeyDocument
 {
+    /// <summary>Keys of <c>raft</c> that feature level 2 served directly in the member.</summary>
+    private static readonly string[] DeprecatedKeys = ["name", "presence", "report", "last_touch_index", "last_touch"];
+
     public static void Write(PythonJsonWriter writer, ClusterState state, Member member)
     {
         MemberReport report = member.Report;
@@ -33,9 +36,24 @@ internal static class MemberKeyDocument
             writer.Key("pending_restart_reason").Raw(report.PendingRestartJson);
         }
         if (report.State is PostgresState.Running or PostgresState.Restarting or PostgresState.Starting) WritePosition(writer, report);
-        if (member.ScheduledRestart is { } restart) RestartDocument.Write(writer.Key("scheduled_restart"), restart, withPostmaster: true);
         if (state.Settings.Pause) writer.Key("pause").Boolean(true);
-        writer.Key("raft").Raw(JsonSerializer.SerializeToUtf8Bytes(member, StateJson.Default.Member));
+        JsonElement stored = JsonSerializer.SerializeToElement(member, StateJson.Default.Member);
+        writer.Key("raft").Raw(stored.GetRawText());
+        foreach (string key in DeprecatedKeys) writer.Key(key).Raw(stored.GetProperty(key).GetRawText());
+        WriteRestart(writer.Key("scheduled_restart"), member.ScheduledRestart, stored.GetProperty("scheduled_restart"));
+        writer.EndObject();
+    }
+
+    /// <summary>Feature level 2 served the stored fields under this key, and level 6 served Patroni's. No name occurs in both.</summary>
+    private static void WriteRestart(PythonJsonWriter writer, ScheduledRestart? restart, JsonElement stored)
+    {
+        if (restart is null)
+        {
+            writer.Null();
+            return;
+        }
+        RestartDocument.WriteFields(writer.BeginObject(), restart, withPostmaster: true);
+        foreach (JsonProperty field in stored.EnumerateObject()) writer.Key(field.Name).Raw(field.Value.GetRawText());
         writer.EndObject();
     }
 

@@ -44,6 +44,8 @@ internal sealed class RaftMetrics
     private readonly Gauge siteSilent;
     private readonly Counter elections;
     private readonly Counter events;
+    private readonly Gauge deprecatedElections;
+    private readonly Gauge deprecatedEvents;
 
     /// <summary>Metrics of a node.</summary>
     /// <param name="scope">The label <c>scope</c>.</param>
@@ -93,6 +95,9 @@ internal sealed class RaftMetrics
             "Value is 1 while the leader of a standby cluster neither streams from the host that it follows nor gets an answer there, 0 otherwise.");
         elections = make.CreateCounter("patroni_raft_elections_total", "Elections of a Raft leader seen since this agent started.");
         events = make.CreateCounter("patroni_raft_events_total", "Number of the newest significant event.");
+        // Gauges, because some parsers append _total to a counter's name and would then find each series twice.
+        deprecatedElections = make.CreateGauge("patroni_raft_elections", "Deprecated: use patroni_raft_elections_total.");
+        deprecatedEvents = make.CreateGauge("patroni_raft_events", "Deprecated: use patroni_raft_events_total.");
         commitLatency = make.CreateHistogram("patroni_raft_commit_latency_seconds", "Time from a proposal of this node to its outcome.",
             new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0005, 2, 14) });
     }
@@ -158,6 +163,8 @@ internal sealed class RaftMetrics
             siteSilent.Set(snapshot is { Site: { LagBytes: null }, State.Settings.Remote.Host.Length: > 0 } ? 1 : 0);
             elections.IncTo(raft.Elections);
             events.IncTo(snapshot.State.EventCount);
+            deprecatedElections.Set(elections.Value);
+            deprecatedEvents.Set(events.Value);
             SetSlots(snapshot);
             using var text = new MemoryStream(4096);
             registry.CollectAndExportAsTextAsync(text).GetAwaiter().GetResult();

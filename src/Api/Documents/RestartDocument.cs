@@ -13,7 +13,13 @@ internal static class RestartDocument
     /// not.</param>
     public static void Write(PythonJsonWriter writer, ScheduledRestart restart, bool withPostmaster)
     {
-        writer.BeginObject();
+        WriteFields(writer.BeginObject(), restart, withPostmaster);
+        writer.EndObject();
+    }
+
+    /// <summary>The same fields, into an object that is already open.</summary>
+    public static void WriteFields(PythonJsonWriter writer, ScheduledRestart restart, bool withPostmaster)
+    {
         writer.Key("schedule").Text(restart.AtText);
         if (restart.Conditions.Role is { } role) writer.Key("role").Text(PostgresText.Of(role));
         if (restart.Conditions.PostgresVersion is { } version) writer.Key("postgres_version").Text(version);
@@ -21,6 +27,5 @@ internal static class RestartDocument
         if (restart.TimeoutMs is { } timeoutMs) writer.Key("timeout").Number(timeoutMs / 1000);
         if (withPostmaster)
             writer.Key("postmaster_start_time").Text(restart.PostmasterStartUnixUs == 0 ? null : PythonTime.Text(restart.PostmasterStartUnixUs));
-        writer.EndObject();
     }
 }

@@ -40,6 +40,28 @@ public sealed class DocumentTests
             RecordedCluster.Snapshot(RecordedCluster.Create(), 0) with { State = Scheduled(new(PostgresRole.Replica, "15.19", true), 60_000) },
             ClusterDocument.Write)));
 
+    [Fact]
+    public void State_keeps_the_member_keys_of_feature_level_2()
+    {
+        using var state = JsonDocument.Parse(PythonJsonWriter.ToBytes(Scheduled(RestartConditions.None, 60_000), StateDocument.Write));
+        JsonElement members = state.RootElement.GetProperty("members"), member = members.GetProperty("node1");
+        foreach (string key in new[] { "name", "presence", "report", "last_touch", "last_touch_index" })
+            Assert.Equal(member.GetProperty("raft").GetProperty(key).GetRawText(), member.GetProperty(key).GetRawText());
+        Assert.Equal(
+            ["schedule", "timeout", "postmaster_start_time", "at_unix_ms", "at_text", "conditions", "timeout_ms", "postmaster_start_unix_us", "request_index"],
+            member.GetProperty("scheduled_restart").EnumerateObject().Select(static field => field.Name));
+        Assert.Equal(JsonValueKind.Null, members.GetProperty("node0").GetProperty("scheduled_restart").ValueKind);
+    }
+
+    [Theory]
+    [InlineData("patroni_raft_elections")]
+    [InlineData("patroni_raft_events")]
+    public void Metrics_keep_the_names_of_feature_level_2(string name)
+    {
+        string[] lines = Text(new RaftMetrics("lab", "node0").Write(Snapshot(0))).Split('\n');
+        Assert.Contains(lines.Single(line => line.StartsWith(name + "_total{", StringComparison.Ordinal)).Replace("_total", ""), lines);
+    }
+
     private static ClusterState Scheduled(RestartConditions conditions, long? timeoutMs)
     {
         TestCluster cluster = RecordedCluster.Create();
