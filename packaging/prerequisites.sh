@@ -175,9 +175,11 @@ require_kerberos() {
 # pgBackRest and Barman of the distribution in PATH: unpacked into DIR with what they need where they are not installed, because their packages make users and jobs. Each gets the
 # libraries and modules from there for itself alone.
 require_backup_tools() {
-  local program
-  command -v pgbackrest >/dev/null && command -v barman >/dev/null && command -v barman-wal-archive >/dev/null && return
-  unpack "pgBackRest with Barman" "$1" usr/bin/pgbackrest pgbackrest barman barman-cli
+  local program missing=''
+  for program in pgbackrest barman barman-wal-archive; do command -v $program >/dev/null || missing=$program; done
+  [ -n "$missing" ] || return 0
+  # Installed packages are not unpacked, so only a missing program shows that the download worked.
+  unpack "pgBackRest with Barman" "$1" "usr/bin/$missing" pgbackrest barman barman-cli
   mkdir -p "$1/bin" || fail "cannot make $1/bin"
   for program in pgbackrest barman barman-wal-archive barman-wal-restore rsync; do
     [ -e "$1/usr/bin/$program" ] || continue
