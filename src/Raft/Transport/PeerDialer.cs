@@ -11,6 +11,8 @@ namespace Patroni.Raft.Raft.Transport;
 internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity> identity, PeerContacts contacts, bool beginsWithHttp = false)
     : IConnectionFactory
 {
+    private readonly UnfinishedHandshakes unfinished = new();
+
     public async ValueTask<ConnectionContext> ConnectAsync(EndPoint endpoint, CancellationToken cancellation = default)
     {
         var (stream, local) = await DialAsync(endpoint, ConnectionPurpose.Consensus, cancellation);
@@ -23,13 +25,43 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
 
     public async Task<(Stream Stream, EndPoint? Local)> DialAsync(EndPoint peer, ConnectionPurpose purpose, CancellationToken cancellation)
     {
+        var handshake = unfinished.Take(peer, purpose) ?? EstablishAsync(await ConnectSocketAsync(peer, cancellation), peer, purpose);
+        try
+        {
+            return await handshake.WaitAsync(cancellation);
+        }
+        catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
+        {
+            _ = unfinished.KeepAsync(peer, purpose, handshake);
+            throw;
+        }
+    }
+
+    /// <summary>An unanswered TCP connect is not kept: a new one notices a repaired network sooner than the kernel's retries do.</summary>
+    private static async Task<Socket> ConnectSocketAsync(EndPoint peer, CancellationToken cancellation)
+    {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        Stream? stream = null;
         try
         {
             await (peer is DnsEndPoint named
                 ? socket.ConnectAsync((await PeerResolver.Shared.ResolveAsync(named.Host, cancellation)).Addresses, named.Port, cancellation)
                 : socket.ConnectAsync(peer, cancellation));
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    private async Task<(Stream Stream, EndPoint? Local)> EstablishAsync(Socket socket, EndPoint peer, ConnectionPurpose purpose)
+    {
+        using var limit = new CancellationTokenSource(UnfinishedHandshakes.Limit);
+        var cancellation = limit.Token;
+        Stream? stream = null;
+        try
+        {
             var local = socket.LocalEndPoint;
             stream = new NetworkStream(socket, ownsSocket: true);
             if (beginsWithHttp)
@@ -45,10 +77,11 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
             await ShakeHandsAsync(stream, peer, purpose, cancellation);
             return (stream, local);
         }
-        catch
+        catch (Exception e)
         {
             stream?.Dispose();
             socket.Dispose();
+            if (e is OperationCanceledException) throw new IOException("the handshake timed out", e);
             throw;
         }
     }
