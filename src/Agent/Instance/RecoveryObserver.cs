@@ -17,6 +17,8 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
         if (seen.Data is not PresentData data) return seen;
         if (seen.Server is ServerStopped) return With(seen, RecoveryView.None with { HasStrayHistory = HasStrayHistory(data, data.Timeline) });
         if (instance.Controller.Current is not { } postmaster) return seen;
+        if (seen.Server is not StandbyServer && PostmasterPidFile.Read(instance.Settings.DataDir) is { } file && file.Pid == postmaster.Pid)
+            seen = seen with { Server = seen.Server with { SharedMemoryId = file.SharedMemoryId } };
         if (seen.Server is PrimaryServer) return With(seen, instance.Recovery.Serving(postmaster));
         if (seen.Server is StandbyServer { IsStreaming: true } standby)
             return With(seen, instance.Recovery.Serving(postmaster) with { HasStrayHistory = HasStrayHistory(data, standby.Timeline) });

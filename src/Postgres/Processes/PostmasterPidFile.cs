@@ -28,6 +28,8 @@ public sealed record PostmasterPidFile(int Pid, bool IsStandalone, DateTimeOffse
     public int Port { get; init; }
     /// <summary>The first directory with a socket of it; empty when there is none, or none yet.</summary>
     public string SocketDirectory { get; init; } = "";
+    /// <summary>The ID of its System V shared memory segment; null when the file does not say.</summary>
+    public int? SharedMemoryId { get; init; }
 
     /// <summary>Name of the file in the data directory.</summary>
     public const string FileName = "postmaster.pid";
@@ -76,6 +78,8 @@ public sealed record PostmasterPidFile(int Pid, bool IsStandalone, DateTimeOffse
         {
             Port = lines.Length > 3 && int.TryParse(lines[3].Trim(), NumberStyles.None, CultureInfo.InvariantCulture, out int port) ? port : 0,
             SocketDirectory = lines.Length > 4 ? lines[4].Trim() : "",
+            SharedMemoryId = lines.Length > 6 && lines[6].Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, var segment]
+                && int.TryParse(segment, NumberStyles.None, CultureInfo.InvariantCulture, out int id) ? id : null,
         };
     }
 }

@@ -11,6 +11,9 @@ public abstract record ServerView
 {
     /// <summary>What is known of its recovery without SQL.</summary>
     public RecoveryView Recovery { get; init; } = RecoveryView.None;
+
+    /// <summary>The shared memory segment, which PostgreSQL replaces after every crash; null when it is not known.</summary>
+    public int? SharedMemoryId { get; init; }
 }
 
 /// <summary>No process is left: two successive scans found none.</summary>

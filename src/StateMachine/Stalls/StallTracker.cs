@@ -66,6 +66,7 @@ public sealed record StallTracker
     private long? UnreachableSinceMs { get; init; }
     private PrimaryActivity? Baseline { get; init; }
     private int Run { get; init; }
+    private int? SharedMemoryId { get; init; }
 
     /// <summary>Takes note of one turn.</summary>
     /// <param name="world">The look at the world.</param>
@@ -86,7 +87,7 @@ public sealed record StallTracker
             return isOver ? known with { Cause = StallCause.None, StalledMs = 0 } : known;
         }
 
-        if (lookedMs > known.LookedMs) known = known.Looked(world, lookedMs);
+        if (lookedMs > known.LookedMs) known = known.CountCrashes(world, lookedMs).Looked(world, lookedMs);
         bool isUnreachable = StallRules.HasQuorum(world, renewedMs) && StallRules.IsUnreachable(world.State);
         known = isUnreachable ? known.WatchClients(world, lookedMs) : known.Reached();
         bool isSilent = probe.Epoch == target.Epoch && probe.Answer == PortAnswer.Silent;
@@ -114,14 +115,30 @@ public sealed record StallTracker
         };
     }
 
-    private StallTracker Looked(NodeView world, long lookedMs)
+    /// <summary>In a fast crash loop the agent's query rarely succeeds, so the shared memory decides where it is known.</summary>
+    private StallTracker CountCrashes(NodeView world, long lookedMs)
     {
         ImmutableList<long> crashes = CrashesMs.IsEmpty ? CrashesMs : CrashesMs.RemoveAll(atMs => lookedMs - atMs > CrashWindowMs);
-        if (world.Server is not PrimaryServer { Activity: { } now } server)
-            return this with { LookedMs = lookedMs, IsWalStuck = false, IsCommitStuck = false, IsSenderStuck = false, CrashesMs = crashes };
-        bool isCommitStuck = now.WaitsSince(LastLook?.Activity);
+        int? memory = world.Server.SharedMemoryId ?? SharedMemoryId;
+        int run = world.Server is PrimaryServer { Activity: { } now } ? now.Run : Run;
+        bool hasRestarted = SharedMemoryId is null ? Run != 0 && run != 0 && run != Run : memory != SharedMemoryId;
         // In pause the operator restarts PostgreSQL by hand.
-        bool hasCrashed = Run != 0 && now.Run != 0 && now.Run != Run && !world.State.Settings.Pause;
+        bool hasCrashed = hasRestarted && !world.State.Settings.Pause && !world.State.IsStandbyCluster;
+        if (run == Run && memory == SharedMemoryId && crashes == CrashesMs) return this;
+        return this with
+        {
+            Run = run,
+            SharedMemoryId = memory,
+            FirstCrashUnixMs = hasCrashed && crashes.IsEmpty ? world.UnixNowMs : FirstCrashUnixMs,
+            CrashesMs = hasCrashed ? crashes.Add(lookedMs) : crashes,
+        };
+    }
+
+    private StallTracker Looked(NodeView world, long lookedMs)
+    {
+        if (world.Server is not PrimaryServer { Activity: { } now } server)
+            return this with { LookedMs = lookedMs, IsWalStuck = false, IsCommitStuck = false, IsSenderStuck = false };
+        bool isCommitStuck = now.WaitsSince(LastLook?.Activity);
         return this with
         {
             LookedMs = lookedMs,
@@ -129,9 +146,6 @@ public sealed record StallTracker
             IsWalStuck = now.WaitsForWal && now.FlushLsn == LastLook?.Activity?.FlushLsn,
             IsCommitStuck = isCommitStuck,
             IsSenderStuck = isCommitStuck && world.State.Members.Values.Any(member => IsStarved(member, LastLook!, server)),
-            FirstCrashUnixMs = hasCrashed && crashes.IsEmpty ? world.UnixNowMs : FirstCrashUnixMs,
-            Run = now.Run,
-            CrashesMs = hasCrashed ? crashes.Add(lookedMs) : crashes,
         };
     }
 

@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -138,6 +139,28 @@ public sealed class StallTests
         Assert.Equal(StallCause.None, Run(200, static i => Primary(Idle with { Run = 1 + (i / 20) })).Stall.Cause);
         NodeView view = Run(10, static i => Primary(Idle with { Run = 100 + (i / 2) }));
         Assert.Equal("stall.stop", NodeDecisions.Decide(view).Rule);
+    }
+
+    [Fact]
+    public void Crashes_count_although_no_query_of_the_agent_succeeds_between_them()
+    {
+        NodeView view = Run(6, i => new ServerStarting(nowMs)
+        {
+            SharedMemoryId = PostmasterPidFile.Parse($"7\n/data\n1\n5432\n/tmp\n*\n  5432001 {i,9}\nready   \n")!.SharedMemoryId,
+        });
+        Assert.Equal("stall.fence", NodeDecisions.Decide(view).Rule);
+    }
+
+    [Fact]
+    public void Crash_counts_once_when_it_is_seen_during_and_after_its_recovery()
+    {
+        NodeView view = Run(15, i => (i % 3) switch
+        {
+            0 => new ServerStarting(nowMs) { SharedMemoryId = i / 3 },
+            1 => new ServerStarting(nowMs),
+            _ => Primary(Idle with { Run = i }) with { SharedMemoryId = i / 3 },
+        });
+        Assert.Equal((4, StallCause.None), (view.Stall.CrashesMs.Count, view.Stall.Cause));
     }
 
     private void StalledBefore(int failovers, long agoMs)
