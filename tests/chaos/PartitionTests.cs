@@ -32,7 +32,7 @@ public sealed class PartitionTests
     });
 
     [Fact]
-    public async Task Standby_leader_that_alone_cannot_reach_the_remote_primary_is_replaced()
+    public async Task Standby_leader_that_alone_cannot_reach_the_remote_primary_or_that_hangs_is_replaced()
     {
         await using var sites = new TwoSites(new() { Witness = true, Synchronous = false }, hasSlots: false, static _ => { });
         await sites.Writer.RunAsync(() => sites.Follower.RunAsync(async () =>
@@ -45,6 +45,12 @@ public sealed class PartitionTests
             await Wait.UntilAsync("another standby leader", async () => await sites.Follower.FindLeaderAsync() is { } leader && leader != old);
             await primary.SqlAsync("CREATE TABLE later AS SELECT 7 AS i");
             await Wait.UntilAsync("the row to arrive at the former standby leader", async () => await old.TrySqlAsync("SELECT i FROM later") is 7);
+
+            foreach (ChaosNode other in sites.Writer.DataNodes)
+                Shell.Run("nsenter", sites.Follower.Network.Inside(old.Number, "ip", "route", "delete", "blackhole", other.Address));
+            sites.Follower.DataNodes.Single(node => node != old).SuspendPostgres();
+            await primary.SqlAsync("UPDATE later SET i = 8");
+            await Wait.UntilAsync("the change to arrive without the hung member", async () => await old.TrySqlAsync("SELECT i FROM later") is 8);
         }));
     }
 }
