@@ -58,13 +58,15 @@ public static partial class NodeDecisions
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting when view.Data is PresentData { IsStandby: true } data && WhenStuck(view, led, starting, data) is { } decision => decision,
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
-            ServerStarting starting when view.NowMs - starting.SinceMs >= LongStartMs => Decision.Wait(NodeRule.FollowStartOverdue,
-                starting.Recovery.IsIdle
-                    ? "PostgreSQL is not open for SQL and waits for WAL; it may need a transaction with many subtransactions on the primary to end. See its log"
-                    : "PostgreSQL has been starting for more than a minute; see its log for the progress of recovery"),
-            _ => Decision.Wait(NodeRule.FollowStarting, "waiting for PostgreSQL to start"),
+            _ => AwaitStart(view),
         };
     }
+
+    private static Decision AwaitStart(NodeView view) => view.Server is ServerStarting starting && view.NowMs - starting.SinceMs >= LongStartMs
+        ? Decision.Wait(NodeRule.FollowStartOverdue, starting.Recovery.IsIdle
+            ? "PostgreSQL is not open for SQL and waits for WAL; it may need a transaction with many subtransactions on the primary to end. See its log"
+            : "PostgreSQL has been starting for more than a minute; see its log for the progress of recovery")
+        : Decision.Wait(NodeRule.FollowStarting, "waiting for PostgreSQL to start");
 
     /// <summary>Data where there are none yet, or only what an interrupted copy left.</summary>
     private static Decision CloneInto(NodeView view, Led led)

@@ -89,6 +89,11 @@ public static partial class NodeDecisions
                 Decision.Do(NodeRule.FollowStuck, "PostgreSQL needs more WAL before it opens for SQL; it is restarted to follow the remote primary",
                     new RunAction(new StopAction(false))),
             ServerStarting starting when IsOverdue(view, starting.SinceMs) => GiveUpStart(view, NotStarted(view)),
+            // The other members follow nobody until the winner has reported its timeline.
+            ServerUnresponsive when led is null && IsHung(view) && !view.State.Settings.Pause => GiveUpStart(view, HungReason),
+            ServerRefusing refusing when led is null && view.NowMs - refusing.SinceMs > view.State.Settings.TtlMs && !view.State.Settings.Pause =>
+                GiveUpStart(view, refusing.Reason),
+            _ when led is not null && (IsHung(view) || view.Server is ServerRefusing) && SwitchAway(view, led) is { } away => away,
             ServerUnresponsive when IsHung(view) =>
                 Decision.Wait(NodeRule.LeaderUnresponsive, $"{HungReason}; it stays standby leader as long as the lease is renewed: restart it, or switch over"),
             ServerRefusing refusing => Decision.Wait(NodeRule.LeaderRefused, refusing.Reason),
@@ -235,7 +240,7 @@ public static partial class NodeDecisions
                 Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
-            _ => Decision.Wait(NodeRule.FollowStarting, "waiting for PostgreSQL to start"),
+            _ => AwaitStart(view),
         };
     }
 

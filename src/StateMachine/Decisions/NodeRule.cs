@@ -12,6 +12,8 @@ public enum RuleKind
     Rest,
     /// <summary>Operators must know of it as long as it lasts.</summary>
     Trouble,
+    /// <summary>The node waits for another member, the log or a repair. Operators are told when that takes too long.</summary>
+    Dependent,
 }
 
 /// <summary>A rule by which <see cref="NodeDecisions"/> decides. There are no others than these, so that a rule without a kind cannot be written.</summary>
@@ -81,7 +83,27 @@ public sealed class NodeRule
     internal static readonly NodeRule StandbyUnrecorded = new("standby.unrecorded", RuleKind.Trouble);
     internal static readonly NodeRule StandbyWalRemoved = new("standby.wal-removed", RuleKind.Trouble);
 
-    internal static readonly NodeRule ActionLookAgain = new("action.look-again", RuleKind.Routine);
+    internal static readonly NodeRule ActionLookAgain = new("action.look-again", RuleKind.Dependent);
+    internal static readonly NodeRule ElectionLookAgain = new("election.look-again", RuleKind.Dependent);
+    internal static readonly NodeRule ElectionStood = new("election.stood", RuleKind.Dependent);
+    internal static readonly NodeRule FollowFormerGeneration = new("follow.former-generation", RuleKind.Dependent);
+    internal static readonly NodeRule FollowWait = new("follow.wait", RuleKind.Dependent);
+    internal static readonly NodeRule InitAdoptOther = new("init.adopt-other", RuleKind.Dependent);
+    internal static readonly NodeRule InitDirectory = new("init.directory", RuleKind.Dependent);
+    internal static readonly NodeRule InitMark = new("init.mark", RuleKind.Dependent);
+    internal static readonly NodeRule InitRegister = new("init.register", RuleKind.Dependent);
+    internal static readonly NodeRule InitSuperseded = new("init.superseded", RuleKind.Dependent);
+    internal static readonly NodeRule InitUnprotected = new("init.unprotected", RuleKind.Dependent);
+    internal static readonly NodeRule LeaderStartOverdue = new("leader.start-overdue", RuleKind.Dependent);
+    internal static readonly NodeRule LeaderSyncNames = new("leader.sync-names", RuleKind.Dependent);
+    internal static readonly NodeRule LeaderUnreadData = new("leader.unread-data", RuleKind.Dependent);
+    internal static readonly NodeRule LeaseFirstRenewal = new("lease.first-renewal", RuleKind.Dependent);
+    internal static readonly NodeRule PauseAwaitUnbounded = new("pause.await-unbounded", RuleKind.Dependent);
+    internal static readonly NodeRule PledgeDetachFailed = new("pledge.detach-failed", RuleKind.Dependent);
+    internal static readonly NodeRule PledgeGiven = new("pledge.given", RuleKind.Dependent);
+    internal static readonly NodeRule PledgeReportFirst = new("pledge.report-first", RuleKind.Dependent);
+    internal static readonly NodeRule StandbyHistory = new("standby.history", RuleKind.Dependent);
+
     internal static readonly NodeRule ActionRunning = new("action.running", RuleKind.Routine);
     internal static readonly NodeRule ActionSourceLost = new("action.source-lost", RuleKind.Routine);
     internal static readonly NodeRule DemotionRecord = new("demotion.record", RuleKind.Routine);
@@ -93,7 +115,6 @@ public sealed class NodeRule
     internal static readonly NodeRule ElectionDecline = new("election.decline", RuleKind.Routine);
     internal static readonly NodeRule ElectionDetach = new("election.detach", RuleKind.Routine);
     internal static readonly NodeRule ElectionEndUnknown = new("election.end-unknown", RuleKind.Routine);
-    internal static readonly NodeRule ElectionLookAgain = new("election.look-again", RuleKind.Routine);
     internal static readonly NodeRule ElectionLowLimits = new("election.low-limits", RuleKind.Routine);
     internal static readonly NodeRule ElectionRaceBackoff = new("election.race-backoff", RuleKind.Routine);
     internal static readonly NodeRule ElectionRecover = new("election.recover", RuleKind.Routine);
@@ -101,14 +122,12 @@ public sealed class NodeRule
     internal static readonly NodeRule ElectionRestore = new("election.restore", RuleKind.Routine);
     internal static readonly NodeRule ElectionRestoreFailed = new("election.restore-failed", RuleKind.Routine);
     internal static readonly NodeRule ElectionStand = new("election.stand", RuleKind.Routine);
-    internal static readonly NodeRule ElectionStood = new("election.stood", RuleKind.Routine);
     internal static readonly NodeRule ElectionWithdraw = new("election.withdraw", RuleKind.Routine);
     internal static readonly NodeRule FenceNoLease = new("fence.no-lease", RuleKind.Routine);
     internal static readonly NodeRule FenceRemnants = new("fence.remnants", RuleKind.Routine);
     internal static readonly NodeRule FollowClone = new("follow.clone", RuleKind.Routine);
     internal static readonly NodeRule FollowCopySlots = new("follow.copy-slots", RuleKind.Routine);
     internal static readonly NodeRule FollowDetach = new("follow.detach", RuleKind.Routine);
-    internal static readonly NodeRule FollowFormerGeneration = new("follow.former-generation", RuleKind.Routine);
     internal static readonly NodeRule FollowMark = new("follow.mark", RuleKind.Routine);
     internal static readonly NodeRule FollowNotStreaming = new("follow.not-streaming", RuleKind.Routine);
     internal static readonly NodeRule FollowRefused = new("follow.refused", RuleKind.Routine);
@@ -118,20 +137,13 @@ public sealed class NodeRule
     internal static readonly NodeRule FollowStart = new("follow.start", RuleKind.Routine);
     internal static readonly NodeRule FollowStarting = new("follow.starting", RuleKind.Routine);
     internal static readonly NodeRule FollowStuck = new("follow.stuck", RuleKind.Routine);
-    internal static readonly NodeRule FollowWait = new("follow.wait", RuleKind.Routine);
     internal static readonly NodeRule InitAbandon = new("init.abandon", RuleKind.Routine);
-    internal static readonly NodeRule InitAdoptOther = new("init.adopt-other", RuleKind.Routine);
     internal static readonly NodeRule InitAdoptRunning = new("init.adopt-running", RuleKind.Routine);
     internal static readonly NodeRule InitClaim = new("init.claim", RuleKind.Routine);
     internal static readonly NodeRule InitClaimLost = new("init.claim-lost", RuleKind.Routine);
     internal static readonly NodeRule InitComplete = new("init.complete", RuleKind.Routine);
-    internal static readonly NodeRule InitDirectory = new("init.directory", RuleKind.Routine);
-    internal static readonly NodeRule InitMark = new("init.mark", RuleKind.Routine);
     internal static readonly NodeRule InitNofailover = new("init.nofailover", RuleKind.Trouble);
-    internal static readonly NodeRule InitRegister = new("init.register", RuleKind.Routine);
     internal static readonly NodeRule InitRun = new("init.run", RuleKind.Routine);
-    internal static readonly NodeRule InitSuperseded = new("init.superseded", RuleKind.Routine);
-    internal static readonly NodeRule InitUnprotected = new("init.unprotected", RuleKind.Routine);
     internal static readonly NodeRule LeaderAwaitStandbys = new("leader.await-standbys", RuleKind.Routine);
     internal static readonly NodeRule LeaderCheckpoint = new("leader.checkpoint", RuleKind.Routine);
     internal static readonly NodeRule LeaderEndDelay = new("leader.end-delay", RuleKind.Routine);
@@ -146,18 +158,14 @@ public sealed class NodeRule
     internal static readonly NodeRule LeaderReportPromoted = new("leader.report-promoted", RuleKind.Routine);
     internal static readonly NodeRule LeaderRestartInPlace = new("leader.restart-in-place", RuleKind.Routine);
     internal static readonly NodeRule LeaderStartNew = new("leader.start-new", RuleKind.Routine);
-    internal static readonly NodeRule LeaderStartOverdue = new("leader.start-overdue", RuleKind.Routine);
     internal static readonly NodeRule LeaderStartTimeout = new("leader.start-timeout", RuleKind.Routine);
     internal static readonly NodeRule LeaderStartToPromote = new("leader.start-to-promote", RuleKind.Routine);
     internal static readonly NodeRule LeaderStarting = new("leader.starting", RuleKind.Routine);
     internal static readonly NodeRule LeaderStopStandby = new("leader.stop-standby", RuleKind.Routine);
     internal static readonly NodeRule LeaderSyncAlone = new("leader.sync-alone", RuleKind.Routine);
-    internal static readonly NodeRule LeaderSyncNames = new("leader.sync-names", RuleKind.Routine);
     internal static readonly NodeRule LeaderSyncRestore = new("leader.sync-restore", RuleKind.Routine);
     internal static readonly NodeRule LeaderUnprotected = new("leader.unprotected", RuleKind.Routine);
-    internal static readonly NodeRule LeaderUnreadData = new("leader.unread-data", RuleKind.Routine);
     internal static readonly NodeRule LeaderWrongTimeline = new("leader.wrong-timeline", RuleKind.Routine);
-    internal static readonly NodeRule LeaseFirstRenewal = new("lease.first-renewal", RuleKind.Routine);
     internal static readonly NodeRule LeaseFormerGeneration = new("lease.former-generation", RuleKind.Routine);
     internal static readonly NodeRule LeaseRelease = new("lease.release", RuleKind.Routine);
     internal static readonly NodeRule NodeKindChanged = new("node.kind-changed", RuleKind.Routine);
@@ -173,17 +181,13 @@ public sealed class NodeRule
     internal static readonly NodeRule OperatorRestartRefused = new("operator.restart-refused", RuleKind.Routine);
     internal static readonly NodeRule OperatorRestore = new("operator.restore", RuleKind.Routine);
     internal static readonly NodeRule PauseAwaitBounded = new("pause.await-bounded", RuleKind.Routine);
-    internal static readonly NodeRule PauseAwaitUnbounded = new("pause.await-unbounded", RuleKind.Routine);
     internal static readonly NodeRule PauseLeaveRunning = new("pause.leave-running", RuleKind.Routine);
     internal static readonly NodeRule PauseNoDemotion = new("pause.no-demotion", RuleKind.Routine);
     internal static readonly NodeRule PauseNoElection = new("pause.no-election", RuleKind.Routine);
     internal static readonly NodeRule PauseNoPromotion = new("pause.no-promotion", RuleKind.Routine);
     internal static readonly NodeRule PauseNoStart = new("pause.no-start", RuleKind.Routine);
     internal static readonly NodeRule PledgeDetach = new("pledge.detach", RuleKind.Routine);
-    internal static readonly NodeRule PledgeDetachFailed = new("pledge.detach-failed", RuleKind.Routine);
     internal static readonly NodeRule PledgeGive = new("pledge.give", RuleKind.Routine);
-    internal static readonly NodeRule PledgeGiven = new("pledge.given", RuleKind.Routine);
-    internal static readonly NodeRule PledgeReportFirst = new("pledge.report-first", RuleKind.Routine);
     internal static readonly NodeRule PledgeWatch = new("pledge.watch", RuleKind.Routine);
     internal static readonly NodeRule PledgeWithdraw = new("pledge.withdraw", RuleKind.Routine);
     internal static readonly NodeRule RaftDetach = new("raft.detach", RuleKind.Routine);
@@ -201,7 +205,6 @@ public sealed class NodeRule
     internal static readonly NodeRule StandbyFence = new("standby.fence", RuleKind.Routine);
     internal static readonly NodeRule StandbyFindRemote = new("standby.find-remote", RuleKind.Routine);
     internal static readonly NodeRule StandbyFollowRemote = new("standby.follow-remote", RuleKind.Routine);
-    internal static readonly NodeRule StandbyHistory = new("standby.history", RuleKind.Routine);
     internal static readonly NodeRule StandbyReport = new("standby.report", RuleKind.Routine);
     internal static readonly NodeRule StandbyStart = new("standby.start", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverClientsReturn = new("switchover.clients-return", RuleKind.Routine);

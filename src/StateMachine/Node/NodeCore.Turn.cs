@@ -48,6 +48,8 @@ public sealed partial class NodeCore
         AddressOrder addresses = AddressRules.Decide(view, decision);
         ProblemList problems = NodeNotes.Of(decision, view, outbox.State.Problems);
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
+        WaitTracker? wait = WaitTracker.Observe(outbox.State.Wait, decision, view.NowMs);
+        if (wait != outbox.State.Wait) outbox.State = outbox.State with { Wait = wait };
         NodeState next = outbox.State;
         long wakeAtMs = Math.Min(WakeAtMs(next, seen, view, renews), addresses.FreeAtMs > 0 ? addresses.FreeAtMs : long.MaxValue);
         return new()

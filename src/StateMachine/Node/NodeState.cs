@@ -85,6 +85,9 @@ public sealed record NodeState
     public ProblemList Problems { get; init; }
     /// <summary>Since when this replica gets no WAL from a running upstream; null while it does.</summary>
     public StreamTracker? Stream { get; init; }
+
+    /// <summary>The wait that is reported when it lasts; null when there is none.</summary>
+    public WaitTracker? Wait { get; init; }
     /// <summary>What became of arming and mark at the last look.</summary>
     internal (ArmingChange Arming, ManagedMark Mark) Found { get; init; }
     /// <summary>The lease that all who fence were told last.</summary>

@@ -145,10 +145,12 @@ public static class StallRules
         return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
 
+    /// <inheritdoc cref="TimeoutMs"/>
+    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings);
+
     /// <summary>How long a stall may last. With 0 nothing is replaced, but health checks still fail after the default time.</summary>
-    internal static long LimitMs(NodeView view) => view.State.Settings.PrimaryStallTimeoutMs is > 0 and var configured
-        ? configured
-        : Math.Max(view.State.Settings.TtlMs, ShortestDefaultMs);
+    internal static long TimeoutMs(DynamicConfiguration settings) =>
+        settings.PrimaryStallTimeoutMs is > 0 and var configured ? configured : Math.Max(settings.TtlMs, ShortestDefaultMs);
 
     /// <summary>
     /// A statement that crashes one primary crashes the next as soon as its client reconnects. From the third failover

@@ -13,6 +13,8 @@ public static class ProblemCodes
     public const string Archiving = "archive.failing";
     /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
     public const string Certificate = "certificate.trouble";
+    /// <summary>A program that the agent runs, or a stop of PostgreSQL, makes no progress.</summary>
+    public const string CommandStalled = "command.stalled";
     /// <summary>Commits wait for a synchronous standby in strict mode.</summary>
     public const string CommitsBlocked = "sync.blocked";
     /// <summary>Parts of the configuration are not in force.</summary>
@@ -51,6 +53,8 @@ public static class ProblemCodes
     public const string Stalled = "primary.stalled";
     /// <summary>A note that was recorded below feature level 7.</summary>
     public const string Unclassified = "unclassified";
+    /// <summary>A wait that the node cannot end by itself takes too long.</summary>
+    public const string WaitOverdue = "wait.overdue";
     /// <summary>A required watchdog cannot be used.</summary>
     public const string Watchdog = "watchdog.unusable";
 

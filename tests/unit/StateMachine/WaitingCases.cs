@@ -1,0 +1,196 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>Situations in which a node has just begun to wait. A name begins with the id of the rule.</summary>
+internal static class WaitingCases
+{
+    private const long Now = 100_000;
+    private const string Overdue = ProblemCodes.WaitOverdue;
+    private static readonly NodeName A = new("a"), B = new("b");
+    private static readonly ServerStopped Stopped = new();
+    private static readonly ServerStarting Starting = new(Now);
+    private static readonly ServerUnresponsive Hung = new(Now);
+    private static readonly ServerRefusing Refusing = new(PostgresRole.Replica, "28P01", "wrong password", Now);
+    private static readonly PrimaryServer Primary = new(new(1), new(1000), new(1), new(500), []);
+    private static readonly StandbyServer Detached = new(new(1), new(1000), new(1000), null, false, []);
+    private static readonly StandbyServer Streaming = Detached with { Upstream = A, IsStreaming = true };
+    private static readonly PresentData Written = new(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000));
+    private static readonly PrimaryContact Gone = new(A, ContactKind.Refused, Now - 1000, Now, 5);
+
+    /// <summary>With the limit for a ttl of 10 s and a loop_wait of 2 s, and the rule that follows.</summary>
+    public static readonly Dictionary<string, (int Seconds, string Next, NodeView View)> Bounded = new()
+    {
+        ["data.unfinished"] =
+            (2, "data.unfinished", Follower(Stopped).Failed(ActionKind.RemoveData) with { Data = new UnfinishedData(UnfinishedWork.Clone) }),
+        ["demotion.stop-failed"] = (2, "demotion.stop", Leader(Primary, AskDemotion).Failed(ActionKind.Stop)),
+        ["election.end-unknown"] = (10, "election.decline", Voter(Detached with { EndOfWal = default })),
+        ["election.promotion-failed"] = (15, "election.stand", Declined(static view => view.Failed(ActionKind.Promote))),
+        ["election.race-backoff"] =
+            (5, "election.stand", Voter(Detached, Set("""{"primary_race_backoff":5}""")) with { WalArrivedAtMs = Now }),
+        ["election.recovering"] = (10, "election.decline", Voter(Starting)),
+        ["election.restore-failed"] = (2, "election.restore",
+            Voter(Stopped, AllDecline).Failed(ActionKind.Clone) with { Data = new NoData(), Traits = new() { RestoresWithoutLeader = true } }),
+        ["failsafe.promised"] = (10, "election.stand", Voter(Detached) with { Promise = new(A, new(1, 1), Now + 10_000) }),
+        ["follow.clone-failed"] = (2, "follow.clone", Follower(Stopped).Failed(ActionKind.Clone) with { Data = new NoData() }),
+        ["follow.low-limits"] =
+            (2, "follow.low-limits", Follower(Streaming with { LowLimits = "max_connections" }).Failed(ActionKind.Restart)),
+        ["follow.refused after a promotion"] = (5, "follow.refused-restart", Follower(Refusing) with { FollowMark = null }),
+        ["follow.repoint-failed"] = (2, "follow.repoint", Follower(Detached).Failed(ActionKind.Follow)),
+        ["follow.start-failed"] = (2, "follow.start", Follower(Stopped).Failed(ActionKind.StartStandby)),
+        ["follow.starting"] = (60, "follow.start-overdue", Follower(Starting)),
+        ["follow.starting and hung"] = (10, "follow.unresponsive", Follower(Hung)),
+        ["follow.starting in a standby cluster"] = (60, "follow.start-overdue", Follower(Starting, Demote, ReportStandby)),
+        ["init.failed"] = (2, "init.claim", Founder().Failed(ActionKind.Initialize)),
+        ["init.superseded"] = (2, "init.superseded",
+            Follower(Stopped).Failed(ActionKind.RemoveData) with { Data = Written with { SystemIdentifier = 1, IsUnused = true } }),
+        ["leader.apply-first"] =
+            (60, "leader.promote", Winner(Detached with { EndOfWal = new(1UL << 32) }, Alone) with { ReplayedAtMs = Now }),
+        ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped) with { UnheardStandbys = (B, Now) }),
+        ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing)),
+        ["leader.refused as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Refusing)),
+        ["leader.starting"] = (300, "leader.start-timeout", Leader(Starting)),
+        ["leader.starting and hung"] = (10, "leader.unresponsive", Leader(Hung)),
+        ["leader.starting as a winner"] = (300, "leader.start-timeout", Winner(Starting)),
+        ["leader.starting and hung as a winner"] = (10, "leader.hung", Winner(Hung)),
+        ["leader.starting and hung as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Hung)),
+        ["leader.sync-names after a failure"] = (10, "leader.start-timeout",
+            Winner(Detached, Strict) with { Sync = SyncMemory.Empty with { Failure = "failed", EndedMs = Now } }),
+        ["pause.await-bounded"] =
+            (10, "shutdown.unheard", Leader(Stopped, Pause, static cluster => cluster.Renew(1000, unbounded: true)).Ending()),
+        ["pledge.detach-failed"] = (2, "pledge.detach", Follower(Detached, Fast).Failed(ActionKind.Follow) with { Contact = Gone }),
+        ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast) with { Contact = Gone }),
+        ["rejoin.rewind-failed"] =
+            (2, "rejoin.rewind", Follower(Stopped).Failed(ActionKind.Rewind) with { Data = new UnfinishedData(UnfinishedWork.Rewind) }),
+        ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),
+        ["switchover.stay-down"] = (30, "follow.start", Follower(Stopped).HoldingClients()),
+        ["sync.leave"] =
+            (4, "shutdown.standby", Follower(Streaming, Fast).Ending() with { Sync = SyncMemory.Empty with { LeavingSinceMs = Now } }),
+    };
+
+    /// <summary>With the code of the problem.</summary>
+    public static readonly Dictionary<string, (string Code, NodeView View)> Reported = new()
+    {
+        ["action.look-again"] = (Overdue, Follower(Stopped) with { IsOutdated = true }),
+        ["election.look-again"] = (Overdue, Voter(Detached) with { SeenBeforeVacancy = true }),
+        ["election.stood"] = (Overdue, Voter(Detached, static cluster => cluster.Accept(cluster.Stand("b", 1000)))),
+        ["follow.former-generation"] = (Overdue, Follower(Detached).In(static state => state with { Generation = state.Generation + 1 })),
+        ["follow.not-streaming"] = (ProblemCodes.NotStreaming, Follower(Streaming with { IsStreaming = false })),
+        ["follow.refused"] = (ProblemCodes.RefusesAgent, Follower(Refusing)),
+        ["follow.wait"] = (Overdue, Follower(Detached, Elect)),
+        ["init.adopt-other"] = (Overdue, Founder(static cluster => cluster.Touch("b"))),
+        ["init.directory"] = (Overdue, Adopter() with { DirectoryProblem = "another host may use it" }),
+        ["init.mark"] = (Overdue, Adopter()),
+        ["init.register"] = (Overdue, Founder() with { State = ClusterState.Empty }),
+        ["init.unprotected"] = (Overdue, Adopter() with { WatchdogProblem = "no device" }),
+        ["leader.refused"] = (ProblemCodes.RefusesAgent, Leader(Refusing with { Role = PostgresRole.Primary })),
+        ["leader.start-overdue"] = (Overdue, Leader(new ServerStarting(Now - 400_000), Alone)),
+        ["leader.sync-names"] = (Overdue, Winner(Detached, Strict) with { Sync = SyncMemory.Empty with { Ordered = new(SyncNames.Blocked) } }),
+        ["leader.unread-data"] = (Overdue, Leader(Primary) with { Data = new UnusableData("pg_controldata is missing") }),
+        ["lease.first-renewal"] = (Overdue, Winner(Stopped) with { Lease = null }),
+        ["pause.await-unbounded"] = (Overdue, Leader(Primary, Pause).Ending()),
+        ["pledge.given"] = (Overdue, Follower(Detached, Fast, Pledge) with { Contact = Gone }),
+        ["pledge.report-first"] = (Overdue, Follower(Detached, Fast)),
+        ["standby.history"] = (Overdue, StandbyWinner(Detached with { Timeline = new(2) })),
+        ["standby.not-streaming"] = (ProblemCodes.RemoteSilent, StandbyLeader(Detached with { Upstream = RemotePrimary.Name })),
+    };
+
+    public static NodeView StandbyLeader(ServerView server, params Action<TestCluster>[] steps) =>
+        TestCluster.Holding(View(A, server, [Demote, ReportStandby, .. steps]));
+
+    private static NodeView View(NodeName self, ServerView server, Action<TestCluster>[] steps)
+    {
+        TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
+        cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, A, new(500)));
+        foreach (Action<TestCluster> step in steps) step(cluster);
+        return TestCluster.Marked(cluster.View(self, server)) with { NowMs = Now, VacancyAtMs = Now };
+    }
+
+    private static NodeView Follower(ServerView server, params Action<TestCluster>[] steps) => View(B, server, steps);
+
+    private static NodeView Voter(ServerView server, params Action<TestCluster>[] steps) =>
+        View(B, server, [static cluster => cluster.Expire(), .. steps]);
+
+    private static NodeView Leader(ServerView server, params Action<TestCluster>[] steps) =>
+        TestCluster.Holding(View(A, server, steps)) with { Data = Written };
+
+    private static NodeView Winner(ServerView server, params Action<TestCluster>[] steps) =>
+        TestCluster.Holding(View(A, server, [Elect, .. steps]));
+
+    private static NodeView StandbyWinner(ServerView server) => TestCluster.Holding(View(A, server, [Demote]));
+
+    private static NodeView Founder(Action<TestCluster>? step = null)
+    {
+        var cluster = TestCluster.Registered("a", "b");
+        step?.Invoke(cluster);
+        return cluster.View(A, Stopped, new NoData());
+    }
+
+    private static NodeView Adopter() =>
+        Founder(static cluster => cluster.Accept(new ClaimInitialization(A, 0, true, 2, 30_000))) with { Server = Primary, Data = Written };
+
+    private static NodeView Declined(Func<NodeView, NodeView> change) => change(Voter(Detached,
+        cluster => cluster.Accept(cluster.Decline("b", NodeDecisions.Decide(change(Voter(Detached))).Reason))));
+
+    private static NodeView Failed(this NodeView view, ActionKind kind) =>
+        view with { LastAction = new(kind, false, "failed", Now, NodeDecisions.ContextOf(view.State)) };
+
+    private static NodeView Ending(this NodeView view) => view with { ShutdownRequested = true, ShutdownAtMs = Now };
+
+    private static NodeView In(this NodeView view, Func<ClusterState, ClusterState> change) => view with { State = change(view.State) };
+
+    private static NodeView HoldingClients(this NodeView view) => view with
+    {
+        State = view.State with { HeldClients = new(2, 1, view.Self, new(1, 1), ["pooler"], []) },
+        Traits = new() { Poolers = ["pooler"], ResumeTimeoutMs = 30_000 },
+        ClientWatch = new(2, Now, null),
+    };
+
+    private static Action<TestCluster> Set(string json) => cluster => cluster.Accept(new PatchConfig(json, 0));
+
+    private static void Pause(TestCluster cluster) => Set("""{"pause":true}""")(cluster);
+
+    private static void Strict(TestCluster cluster) => Set("""{"synchronous_mode":true,"synchronous_mode_strict":true}""")(cluster);
+
+    private static void AskDemotion(TestCluster cluster) => Set("""{"standby_cluster":{"host":"far"}}""")(cluster);
+
+    private static void Alone(TestCluster cluster) => Array.ForEach(["b", "c"], cluster.Silence);
+
+    private static void ReportStandby(TestCluster cluster) => cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
+
+    private static void AllDecline(TestCluster cluster) => Array.ForEach(["a", "b", "c"], name => cluster.Accept(cluster.Decline(name)));
+
+    private static void Pledge(TestCluster cluster) =>
+        cluster.Accept(new PledgeDetached(cluster.Lease.Epoch, B, TestCluster.Data("b"), cluster.Lease.LastSignIndex, false));
+
+    private static void Fast(TestCluster cluster)
+    {
+        Set("""{"synchronous_mode":"quorum","synchronous_mode_strict":true,"synchronous_fast_failover":true}""")(cluster);
+        cluster.Accept(cluster.Sync(1, "b", "c"));
+    }
+
+    private static void Elect(TestCluster cluster)
+    {
+        cluster.Expire();
+        Array.ForEach(["a", "b", "c"], name => cluster.Accept(cluster.Stand(name, name == "a" ? 1000u : 900)));
+        cluster.Renew(1000);
+    }
+
+    private static void Demote(TestCluster cluster)
+    {
+        AskDemotion(cluster);
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(1000)));
+        cluster.Renew(1000);
+    }
+
+    private static void AskSwitchover(TestCluster cluster)
+    {
+        cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReplicationState = "streaming" }));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null));
+    }
+}
