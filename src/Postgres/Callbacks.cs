@@ -18,6 +18,9 @@ public sealed partial class Callbacks
     /// <summary>Makes a runner.</summary>
     public Callbacks(ILogger<Callbacks> logger) => log = logger;
 
+    /// <summary>The status message of a callback that makes no progress; empty when there is none.</summary>
+    public string Stalled => main.Stalled is { Length: > 0 } message ? message : reload.Stalled;
+
     /// <summary>Starts the callback of an action, if one is configured; returns at once.</summary>
     /// <param name="settings">The callbacks in force now, and the scope.</param>
     /// <param name="call">What happened, and the role.</param>
@@ -80,18 +83,18 @@ public sealed partial class Callbacks
                 superseded = place.Next is not null;
             }
             if (superseded) child.KillGroup();
+            var limit = ProgressLimit.OfCommand($"the callback {order.Name}", order.Settings, message => place.Stalled = message);
+            using var monitor = ProgressMonitor.OfProgram(child.Pid, limit);
+            using CancellationTokenRegistration kill = monitor.Hung.Register(() => child.KillGroup());
             ProcessExit exit = await child.Exited;
-            if (!exit.IsSuccess) LogFailed(order.Name, order.Command, exit.ToString());
+            if (!exit.IsSuccess) LogFailed(order.Name, order.Command, monitor.Hung.IsCancellationRequested ? limit.Failure : exit.ToString());
         }
     }
 
     private static (ChildProcess? Child, string? Error) Start(Order order) => ShellWords.Split(order.Command) is not [var file, .. var arguments]
         ? (null, "it is empty or has an unclosed quote")
-        : ChildProcess.Start(new()
+        : ChildProcess.Start(ChildSpec.OfUser(file, [.. arguments, order.Name, order.Role, order.Settings.Scope]) with
         {
-            File = ShellWords.Resolve(file),
-            Arguments = [.. arguments, order.Name, order.Role, order.Settings.Scope],
-            WorkingDirectory = "/",
             // A file, so that a chatty callback that outlives its output's reader does not die of it.
             LogFile = LogOf(order.Settings),
         });
@@ -107,6 +110,7 @@ public sealed partial class Callbacks
     private sealed class Place
     {
         public Order? Next;
+        public volatile string Stalled = "";
         public ChildProcess? Running;
         public Task Turning = Task.CompletedTask;
     }

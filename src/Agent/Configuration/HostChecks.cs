@@ -165,6 +165,11 @@ public static class HostChecks
             return;
         }
 
+        if (KernelSupport.Problem is { } unsupported)
+        {
+            Add(node, problems, "postgresql", unsupported);
+        }
+
         if (local.BinDirectory is { } directory && !Directory.Exists(directory))
         {
             Add(node, problems, "postgresql.bin_dir", $"{directory} does not exist");

@@ -23,7 +23,7 @@ public sealed partial class ActionExecutor
         if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
         (PostgresAddress? address, string? unknown) = await FindAsync(leader, context, cancellation);
         if (address is null) return new(unknown!);
-        var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>());
+        var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>()) { Stalled = ReportStalled };
         RewindResult result = await rewinder.RunAsync(address, proof, action.Permit, action.Mark, cancellation);
         return result switch
         {
@@ -41,7 +41,7 @@ public sealed partial class ActionExecutor
         if (AddressOf(context.State, source) is not { } address) return new($"the address of {source} is not known");
         if (action.OverData is not null && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
         if (action.OverData is { } permit) await SaveDiscardedWalAsync(permit, source, proof, context, cancellation);
-        CloneResult result = await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(
+        CloneResult result = await ClonerOf(instance.Settings).RunAsync(
             new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData,
                 context.State.SystemIdentifier, action.BaseBackupOnly)
             { Mark = action.Mark },
@@ -74,7 +74,7 @@ public sealed partial class ActionExecutor
             if (found is not null) source = new(RemotePrimary.Name, found.Address, null);
             else if (!settings.RestoresWithoutLeader) return new(error!);
         }
-        CloneResult result = await new Cloner(settings, instance.Logger<Cloner>()).RunAsync(new(source, proof),
+        CloneResult result = await ClonerOf(settings).RunAsync(new(source, proof),
             done => progress(done.Percent is { } percent ? $"copying the remote primary: {percent} %" : "copying the remote primary"), cancellation);
         // It would be taken for this cluster's own.
         if (result is CloneResult.Done) DurableFile.Delete(Path.Combine(settings.DataDir, DataDirectory.DynamicConfigurationFile));
@@ -87,7 +87,7 @@ public sealed partial class ActionExecutor
         return instance.Controller.VerifyStopped() is not { } proof
             ? new("processes of the instance are left")
             : OutcomeOf(
-                await new Cloner(instance.Settings, instance.Logger<Cloner>()).RunAsync(new(null, proof, action.OverData, context.State.SystemIdentifier),
+                await ClonerOf(instance.Settings).RunAsync(new(null, proof, action.OverData, context.State.SystemIdentifier),
                     cancellation: cancellation));
     }
 
@@ -116,6 +116,8 @@ public sealed partial class ActionExecutor
         ActionOutcome former = await StartPrimaryAsync(epoch, new(), patience, context, cancellation);
         return new(former.Failure is { } also ? $"{problem}; and with the former data: {also}" : $"{problem}; it goes on with the former data");
     }
+
+    private Cloner ClonerOf(PostgresSettings settings) => new(settings, instance.Logger<Cloner>()) { Stalled = ReportStalled };
 
     private static ActionOutcome OutcomeOf(CloneResult result) => result switch
     {

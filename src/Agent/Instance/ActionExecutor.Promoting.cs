@@ -15,13 +15,14 @@ public sealed partial class ActionExecutor
 {
     private const long ShortestStandstillMs = 15_000;
     private static readonly TimeSpan ExitPatience = TimeSpan.FromSeconds(2);
+    private int prePromoteKills;
 
     private async Task<ActionOutcome> PromoteAsync(PromoteAction action, ActionContext context, CancellationToken cancellation)
     {
         progress("promoting");
         TimeSpan limit = StartLimit(context);
         if (action.BlocksCommits && await StartBlockedAsync(context, cancellation) is { Failure: not null } unblocked) return unblocked;
-        if (await HookCommand.RunAsync(instance.Settings.PrePromote, limit, cancellation) is { } failure)
+        if (await RunPrePromoteAsync(limit, context, cancellation) is { } failure)
             return new($"pre_promote failed: {failure}");
         // Consumers that come at once get nothing that only this node has.
         if (instance.Settings.GuardsFeeds && context.Status is not { MajorVersion: < FeedSlots.CopyingMajor })
@@ -36,6 +37,18 @@ public sealed partial class ActionExecutor
         if (instance.Controller.Current is not { } postmaster) return new($"PostgreSQL in {instance.Settings.DataDir} is not running");
         if (instance.Controller.Promote(mark) is SignalResult.Refused refused) return new(refused.Reason);
         return await AwaitPromotionAsync(postmaster, limit, context, cancellation);
+    }
+
+    private async Task<string?> RunPrePromoteAsync(TimeSpan total, ActionContext context, CancellationToken cancellation)
+    {
+        ProgressLimit limit = LimitOf("pre_promote", StandstillRules.HookLimitMs(context.State.Settings, prePromoteKills), total);
+        long beganMs = BootClock.NowMs;
+        string? failure = await HookCommand.RunAsync(instance.Settings.PrePromote, total, cancellation, limit);
+        long elapsedMs = BootClock.NowMs - beganMs;
+        // Timers can fire slightly early.
+        if (failure is not null && elapsedMs >= 0.9 * limit.Standstill.TotalMilliseconds) prePromoteKills++;
+        else if (failure is null && elapsedMs < StandstillRules.HookLimitMs(context.State.Settings, 0)) prePromoteKills = 0;
+        return failure;
     }
 
     /// <summary>Every process of a server that is started with the names has them. Names that were proven earlier have been in the file since.</summary>

@@ -14,6 +14,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed partial class ActionExecutor
 {
     private static readonly TimeSpan HungStopLimit = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan LastStopLimit = TimeSpan.FromSeconds(1);
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
 
     /// <summary>
@@ -22,7 +23,7 @@ public sealed partial class ActionExecutor
     /// </summary>
     private async Task<ActionOutcome> StopForGoodAsync(ActionContext context, CancellationToken cancellation)
     {
-        ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit);
+        ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, awaitsArchive: true);
         if (stop.Failure is not null || instance.Controller.VerifyStopped() is not { } proof) return stop;
         progress("archiving what was left");
         ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof, static () => false, cancellation);
@@ -30,33 +31,61 @@ public sealed partial class ActionExecutor
     }
 
     private async Task<ActionOutcome> StopAsync(bool forHandover, ActionContext context, CancellationToken cancellation, bool mayHandOver = false,
-        TimeSpan? limit = null, bool isPrepared = false)
+        TimeSpan? limit = null, bool isPrepared = false, bool awaitsArchive = false)
     {
-        bool runs = (instance.Controller.Current ?? instance.Controller.Adopt()) is not null;
-        if (forHandover && !isPrepared && context.Status is { InRecovery: false })
-        {
-            progress("writing a checkpoint, so that the stop is short");
-            using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-            ending.CancelAfter(instance.Settings.CheckpointLimit);
-            CommandResult checkpoint = await instance.Commands.CheckpointAsync(ending.Token);
-            if (!checkpoint.IsSuccess) LogHook("the checkpoint before the stop", checkpoint.Error!);
-        }
+        Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
+        // A demotion fails without its last WAL in the archive, so a silent archive_command gets more time.
+        ProgressLimit standstill = LimitOf("the stopping PostgreSQL", awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings),
+            instance.Settings.CheckpointLimit);
+        Task hook = Task.CompletedTask;
+        using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill, () => !hook.IsCompleted);
+        using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
+        if (forHandover && !isPrepared && context.Status is { InRecovery: false }) await CheckpointAsync(working.Token);
         interrupts = true;
         progress("stopping PostgreSQL");
-        // The stop waits for the command however long it takes, and goes on whatever its exit code: that is what it is for.
-        if (runs && await HookCommand.RunAsync(instance.Settings.BeforeStop, Timeout.InfiniteTimeSpan, cancellation) is { } failure)
-            LogHook("before_stop", failure);
+        if (postmaster is not null) await (hook = RunBeforeStopAsync(context, cancellation));
         TimeSpan patience = limit
             ?? (mayHandOver && HandoverRules.StopLimitMs(context.State, self) is { } limitMs
                 ? TimeSpan.FromMilliseconds(limitMs)
                 : instance.Settings.PgCtlTimeout);
-        StopResult stop = await StopAsync(patience, mayHandOver, context, cancellation);
+        string late = $"it did not stop within {patience.TotalSeconds:0.#} s";
+        StopResult stop;
+        try
+        {
+            stop = await StopAsync(patience, mayHandOver, context, working.Token);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            // If only the checkpoint's connection hung, PostgreSQL can still stop cleanly.
+            stop = await instance.Controller.StopAsync(StopMode.Fast, LastStopLimit, cancellation);
+            late = standstill.Failure;
+        }
         if (stop is StopResult.Stopped) return ActionOutcome.Ok;
         if (stop is StopResult.TimedOut && await ReadRunStateAsync() is ClusterRunState.ShutDown or ClusterRunState.ShutDownInRecovery)
             await instance.Controller.EndArchiverAsync(ArchiverPatience);
         FenceReport fence = await instance.Controller.FenceAsync(FenceLimit);
-        string why = stop is StopResult.Refused refused ? refused.Reason : $"it did not stop within {patience.TotalSeconds:0.#} s";
+        string why = stop is StopResult.Refused refused ? refused.Reason : late;
         return new(fence.Proof is null ? $"{why}, and {fence.Left} could not be killed" : $"{why} and was killed");
+    }
+
+    private async Task CheckpointAsync(CancellationToken cancellation)
+    {
+        progress("writing a checkpoint, so that the stop is short");
+        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        ending.CancelAfter(instance.Settings.CheckpointLimit);
+        // A server that hangs does not answer the request to cancel either.
+        ActionOutcome checkpoint = await ActionOutcome.OfAsync(
+            async () => new((await instance.Commands.CheckpointAsync(ending.Token).WaitAsync(ending.Token)).Error));
+        if (checkpoint.Failure is { } error) LogHook("the checkpoint before the stop", error);
+    }
+
+    /// <summary>The stop goes on whatever becomes of the command. No writes wait for it while another member leads.</summary>
+    private async Task RunBeforeStopAsync(ActionContext context, CancellationToken cancellation)
+    {
+        bool follows = context.State.Leader is { } leader && leader != self;
+        TimeSpan total = instance.Settings.CheckpointLimit;
+        ProgressLimit limit = LimitOf("before_stop", follows ? null : StandstillRules.HookLimitMs(context.State.Settings, 0), total);
+        if (await HookCommand.RunAsync(instance.Settings.BeforeStop, total, cancellation, limit) is { } failure) LogHook("before_stop", failure);
     }
 
     /// <summary>
@@ -90,7 +119,11 @@ public sealed partial class ActionExecutor
         if (everyConsumer.Count > 0) release = Task.WhenAll(release, EndLateConsumersAsync(stop, everyConsumer, context));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
-            (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None);
+            // The limits of the stop hold on a disk that hangs, too.
+            Task<ControlData?> reading = Task.Run(
+                async () => (await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None)).Control, CancellationToken.None);
+            if (await Task.WhenAny(stop, reading) == stop) break;
+            ControlData? control = await reading;
             if (control?.State != ClusterRunState.ShutDown) continue;
             if (HandoverRules.WhoHasAll(CurrentState?.Invoke() ?? context.State, self, control.CheckpointLocation) is not { } heir) continue;
             // PostgreSQL ends with its archiver; the next look is for what does not.
@@ -99,10 +132,9 @@ public sealed partial class ActionExecutor
             await instance.Controller.FenceAsync(FenceLimit);
             break;
         }
-        StopResult result = await stop;
         // It writes a file that the next start writes too.
         await release;
-        return result;
+        return await stop;
     }
 
     /// <summary>

@@ -74,7 +74,11 @@ public sealed partial class ActionExecutor(
     private static readonly TimeSpan SummarizerPause = TimeSpan.FromMilliseconds(250);
     private volatile bool interrupts;
     private volatile bool keepsAccess;
+    private volatile string stalled = "";
     private string secretsTold = "";
+
+    /// <summary>The status message while the running action makes no progress; empty otherwise.</summary>
+    public string Stalled => stalled;
 
     /// <summary>
     /// Whether the running stop or restart has come to the point from which clients are turned away: until then PostgreSQL serves them as before, also while
@@ -141,12 +145,23 @@ public sealed partial class ActionExecutor(
         _ => throw new InvalidOperationException($"{action.Kind} has no executor."),
     };
 
+    private void ReportStalled(string message)
+    {
+        stalled = message;
+        if (message.Length > 0) LogStalled(message);
+    }
+
+    /// <summary>Without a limit of its own, a standstill is still reported, and lasts until the limit on the total time.</summary>
+    private ProgressLimit LimitOf(string name, long? standstillMs, TimeSpan total) =>
+        new(name, standstillMs < total.TotalMilliseconds ? TimeSpan.FromMilliseconds(standstillMs.Value) : total) { Report = ReportStalled };
+
     private async Task<ActionOutcome> InitializeAsync(CancellationToken cancellation)
     {
         progress("initializing a new cluster");
         // What initdb writes may let in more than the list that its owner meant.
         if (instance.Configuration.HbaProblem is { } lockout) return new(lockout);
-        BootstrapResult result = await new Bootstrap(instance.Settings, instance.Controller, instance.Logger<Bootstrap>()).RunAsync(cancellation);
+        var bootstrap = new Bootstrap(instance.Settings, instance.Controller, instance.Logger<Bootstrap>()) { Stalled = ReportStalled };
+        BootstrapResult result = await bootstrap.RunAsync(cancellation);
         return result is BootstrapResult.Failed failed
             ? new(failed.MovedTo is { } where ? $"{failed.Reason} (the unfinished directory is now {where})" : failed.Reason)
             : ActionOutcome.Ok;
@@ -254,8 +269,10 @@ public sealed partial class ActionExecutor(
         if (context.Status is not { } status) return new("PostgreSQL does not answer");
         var role = new ConfiguredRole.AsWritten { EndsDelay = true };
         ActionOutcome outcome = Apply(await instance.Configuration.WriteAsync(role, status.MajorVersion, cancellation));
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(instance.Settings.CheckpointLimit);
         return outcome.Failure is null && status.ReplayPaused
-            ? new((await instance.Commands.RunAsync("SELECT pg_catalog.pg_wal_replay_resume()", cancellation)).Error)
+            ? new((await instance.Commands.RunAsync("SELECT pg_catalog.pg_wal_replay_resume()", limit.Token)).Error)
             : outcome;
     }
 
@@ -356,6 +373,9 @@ public sealed partial class ActionExecutor(
     [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive has a timeline that is not the cluster's, for example from a trial restore: "
         + "PostgreSQL is started to follow only timeline {Timeline}")]
     private partial void LogFixedTimeline(uint timeline);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Message}")]
+    private partial void LogStalled(string message);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "{Action} begins")]
     private partial void LogBegin(ActionKind action);

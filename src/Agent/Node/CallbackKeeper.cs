@@ -9,6 +9,9 @@ internal sealed class CallbackKeeper(LocalInstance instance, Callbacks callbacks
 {
     private volatile CallbackWatch calls = CallbackWatch.None;
 
+    /// <inheritdoc cref="Callbacks.Stalled"/>
+    public string Stalled => callbacks.Stalled;
+
     /// <summary>Called by the loop alone, before what was decided is done: the agent may end with it.</summary>
     public void Observe(NodeView view)
     {

@@ -152,12 +152,14 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
 
     private ProblemList Problems(Observation seen, InstanceStatus? status) => ProblemList.Of(
         parts.Fencing.LeaseProblem is { Length: > 0 } lease ? new(ProblemCodes.LeaseFile, $"the lease file cannot be written: {lease}") : null,
+        new(ProblemCodes.CommandStalled, parts.Executor.Stalled),
         new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
         new(ProblemCodes.Address, parts.Addresses.Problem),
         StartingStandbyMonitor.Refused(seen.TurnedAway),
         starting.Look(seen, BootClock.NowMs),
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
+        new(ProblemCodes.CommandStalled, parts.Callbacks.Stalled),
         new(ProblemCodes.ReinitFailed, parts.Requests.CloneProblem),
         new(ProblemCodes.Certificate, voter.Certificates.Trouble));
 

@@ -218,7 +218,8 @@ public static partial class AttachedDirectories
         {
             string name = Path.GetFileName(entry);
             bool known = Directory.Exists(entry)
-                ? name is "archive_status" or "summaries"
+                // WAL-G and WAL-E keep prefetched segments and their record of uploads beside the WAL.
+                ? name is "archive_status" or "summaries" or ".wal-g" or "walg_data" or ".wal-e"
                 : WalName().IsMatch(name) || name is FailedDirectories.MarkName or ProbeName;
             if (!known)
                 throw new IOException(

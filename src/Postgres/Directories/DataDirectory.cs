@@ -65,6 +65,23 @@ public static class DataDirectory
             File.SetUnixFileMode(dataDir, File.GetUnixFileMode(dataDir) | group);
     }
 
+    /// <summary>Takes away the permissions with which PostgreSQL refuses to start (checkDataDir in miscinit.c).</summary>
+    public static void CorrectMode(string dataDir)
+    {
+        const UnixFileMode refused = UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
+        UnixFileMode mode = File.GetUnixFileMode(dataDir);
+        if ((mode & refused) == 0) return;
+        File.SetUnixFileMode(dataDir, mode & ~(refused | UnixFileMode.GroupRead | UnixFileMode.GroupExecute));
+        OpenAsCopied(dataDir);
+    }
+
+    /// <summary>Creates it for a tool. A user's command gets only the parent: <c>cp -a</c> would copy into a directory that exists.</summary>
+    internal static void Prepare(string dataDir, bool forUserCommand)
+    {
+        if (forUserCommand) Directory.CreateDirectory(Path.GetDirectoryName(dataDir.TrimEnd('/'))!);
+        else Directory.CreateDirectory(dataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+    }
+
     /// <summary>Inspects it, in about 10 ms. Its only change is to clear the mark of an interrupted rewind that provably left the data intact.</summary>
     public static async Task<DirectoryState> InspectAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {
@@ -194,8 +211,9 @@ public static class DataDirectory
     }
 
     /// <summary>
-    /// Deletes everything in the data directory, and what is attached to it: its WAL directory and tablespaces. The directory itself stays (it may be a mount
-    /// point). A mark says "half cloned" until it is empty, so that an interrupted wipe is not taken for a cluster. Where the data are gone already, what was
+    /// Deletes everything in the data directory, and what is attached to it: its WAL directory and tablespaces. The directory itself stays, unless a
+    /// custom replica method may want to create it.
+    /// A mark says "half cloned" until it is empty, so that an interrupted wipe is not taken for a cluster. Where the data are gone already, what was
     /// attached to them is moved away instead.
     /// </summary>
     /// <param name="settings">Whose.</param>
@@ -235,6 +253,21 @@ public static class DataDirectory
         Clear(settings.DataDir);
         DurableFile.FsyncDirectory(settings.DataDir);
         DirectoryWork.Abandon(settings.StateDirectory);
+        if (settings.CreateReplicaMethods.Concat(settings.RemoteReplicaMethods).Any(static method => !method.IsBaseBackup))
+            RemoveEmpty(settings.DataDir.TrimEnd('/'));
+    }
+
+    /// <summary>Methods that were written for Patroni find no directory after a reinit or a failed attempt.</summary>
+    private static void RemoveEmpty(string dataDir)
+    {
+        try
+        {
+            if (new DirectoryInfo(dataDir).LinkTarget is null) Directory.Delete(dataDir);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // It is a mount point, or its parent is not writable, so no method could create it either.
+        }
     }
 
     /// <summary>
@@ -267,6 +300,8 @@ public static class DataDirectory
     {
         string file = Path.Combine(path, "PG_VERSION");
         string? text = DurableFile.ReadOrNull(file)?.Trim();
+        problem = $"{path} does not exist";
+        if (text is null && !Directory.Exists(path)) return null;
         if (text is null)
         {
             string[] content = [.. Directory.EnumerateFileSystemEntries(path).Select(e => Path.GetFileName(e)!).Order(StringComparer.Ordinal).Take(5)];

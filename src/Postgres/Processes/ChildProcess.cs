@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Postgres.Provisioning;
 
 namespace Patroni.Raft.Postgres.Processes;
 
@@ -10,7 +11,7 @@ internal sealed record ChildSpec
     internal required string File { get; init; }
     internal IReadOnlyList<string> Arguments { get; init; } = [];
     /// <summary>
-    /// Working directory, set before the program runs. For everything that works on a data directory it is that directory:
+    /// Working directory, set before the program runs. For PostgreSQL's programs that write to a data directory it is that directory:
     /// so the scan finds it, by its <see cref="LaunchMark"/>, even when the agent that started it is gone.
     /// </summary>
     internal required string WorkingDirectory { get; init; }
@@ -24,6 +25,16 @@ internal sealed record ChildSpec
     internal bool SharesOutput { get; init; }
     /// <summary>What it reads from stdin; null for nothing.</summary>
     internal ReadOnlyMemory<byte>? Input { get; init; }
+    /// <summary>How long <see cref="Tool"/> lets it run without progress; null for the limit of a user's command.</summary>
+    internal ProgressLimit? Progress { get; init; }
+    /// <summary>The data directory that a user's command writes to (<see cref="WriterMark"/>), or null.</summary>
+    internal string? WritesTo { get; init; }
+    /// <summary>Whether it gets the variables that Kubernetes sets, which kubectl and client libraries need.</summary>
+    internal bool KeepsKubernetes { get; private init; }
+
+    /// <summary>A user's command. It inherits the agent's working directory, as in Patroni.</summary>
+    internal static ChildSpec OfUser(string file, IReadOnlyList<string> arguments) =>
+        new() { File = ShellWords.Resolve(file), Arguments = arguments, WorkingDirectory = ".", KeepsKubernetes = true };
 }
 
 /// <summary>
@@ -55,6 +66,8 @@ internal sealed unsafe class ChildProcess : IDisposable
     {
         if (Libc.Access(spec.File, Libc.XOk) != 0)
             return (null, $"cannot execute {spec.File}: {Libc.Describe(Libc.LastError)}");
+        if (KernelSupport.Problem is { } unsupported) return (null, $"cannot start {spec.File}: {unsupported}");
+        if (spec.WritesTo is not null) spec = WriterMark.Gate(spec);
         int* pipe = stackalloc int[2] { -1, -1 };
         if (spec is { LogFile: null, SharesOutput: false } && Libc.Pipe2(pipe, Libc.OCloexec) != 0)
             return (null, $"cannot create a pipe: {Libc.Describe(Libc.LastError)}");
@@ -69,7 +82,7 @@ internal sealed unsafe class ChildProcess : IDisposable
         int error;
         void* attributes = NativeMemory.AllocZeroed(OpaqueSize), actions = NativeMemory.AllocZeroed(OpaqueSize), set = NativeMemory.AllocZeroed(OpaqueSize);
         byte** argv = Strings([spec.File, .. spec.Arguments]);
-        byte** envp = Strings(spec.WholeEnvironment ?? MergedEnvironment(spec.Environment));
+        byte** envp = Strings(spec.WholeEnvironment ?? MergedEnvironment(spec.Environment, spec.KeepsKubernetes));
         try
         {
             Libc.SpawnAttrInit(attributes);
@@ -84,7 +97,8 @@ internal sealed unsafe class ChildProcess : IDisposable
             if (spec.LogFile is { } log) Libc.ActionsOpen(actions, 1, log, Libc.OWronly | Libc.OCreat | Libc.OAppend, 0x180);
             else if (!spec.SharesOutput) Libc.ActionsDup2(actions, pipe[1], 1);
             if (!spec.SharesOutput) Libc.ActionsDup2(actions, 1, 2);
-            Libc.ActionsChdir(actions, spec.WorkingDirectory);
+            // After sudo, the agent may have no right to enter its own working directory.
+            if (spec.WorkingDirectory != ".") Libc.ActionsChdir(actions, spec.WorkingDirectory);
             Libc.PassRights(HostNetwork.PassedOn);
             _ = LaunchMark.Set();
             error = Libc.PosixSpawn(&pid, spec.File, actions, attributes, argv, envp);
@@ -111,6 +125,7 @@ internal sealed unsafe class ChildProcess : IDisposable
         }
         FileStream? output = pipe[0] < 0 ? null
             : new FileStream(new Microsoft.Win32.SafeHandles.SafeFileHandle(pipe[0], ownsHandle: true), FileAccess.Read, bufferSize: 0);
+        if (spec.WritesTo is { } directory) new WriterMark(directory).Set(pid);
         if (input[1] >= 0) Feed(input[1], spec.Input!.Value);
         return (new(watch, output), null);
     }
@@ -157,7 +172,7 @@ internal sealed unsafe class ChildProcess : IDisposable
     private const string ArenaMax = "MALLOC_ARENA_MAX";
 
     /// <summary>Our environment without what is only for us, and with what is added.</summary>
-    internal static List<string> MergedEnvironment(IReadOnlyDictionary<string, string> added)
+    internal static List<string> MergedEnvironment(IReadOnlyDictionary<string, string> added, bool keepsKubernetes = false)
     {
         List<string> merged = [];
         // As in Patroni: how many arenas PostgreSQL's memory allocator may have, apart from the agent's own.
@@ -166,7 +181,7 @@ internal sealed unsafe class ChildProcess : IDisposable
         foreach (System.Collections.DictionaryEntry entry in Environment.GetEnvironmentVariables())
         {
             string name = (string)entry.Key;
-            if (!added.ContainsKey(name) && !ChildEnvironment.IsHidden(name))
+            if (!added.ContainsKey(name) && !ChildEnvironment.IsHidden(name, keepsKubernetes))
                 merged.Add($"{name}={entry.Value}");
         }
         merged.AddRange(added.Select(pair => $"{pair.Key}={pair.Value}"));

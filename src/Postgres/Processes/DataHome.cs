@@ -16,11 +16,15 @@ internal sealed class DataHome
     internal DataHome(string dataDir)
     {
         DataDir = dataDir;
+        Writers = new(dataDir);
         path = [.. Encoding.UTF8.GetBytes(dataDir), 0];
     }
 
     /// <summary>The data directory.</summary>
     internal string DataDir { get; }
+
+    /// <summary>The mark of commands that write to it from another working directory.</summary>
+    internal WriterMark Writers { get; }
 
     /// <summary>Whether it was ever looked at since it was forgotten.</summary>
     internal bool IsKnown => Volatile.Read(ref known).Now is not null;

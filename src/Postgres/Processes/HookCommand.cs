@@ -11,7 +11,8 @@ public static class HookCommand
     /// <param name="command">Split into words as a shell does it.</param>
     /// <param name="limit">When it is killed, with everything that it started.</param>
     /// <param name="cancellation">Kills it too.</param>
-    public static async Task<string?> RunAsync(string? command, TimeSpan limit, CancellationToken cancellation)
+    /// <param name="progress">Kills it earlier when it makes no progress.</param>
+    public static async Task<string?> RunAsync(string? command, TimeSpan limit, CancellationToken cancellation, ProgressLimit? progress = null)
     {
         if (string.IsNullOrWhiteSpace(command)) return null;
         if (ShellWords.Split(command) is not [var file, .. var arguments]) return $"'{command}' has an unclosed quote";
@@ -19,24 +20,32 @@ public static class HookCommand
         // A program on a file system that hangs cannot even be started or killed. Whoever waits for the command goes on all the same, and the pool keeps its
         // threads however often it is tried.
         Task<(ChildProcess? Child, string? Error)> starting = Task.Factory.StartNew(() => ChildProcess.Start(
-            new() { File = ShellWords.Resolve(file), Arguments = arguments, WorkingDirectory = Environment.CurrentDirectory, SharesOutput = true }),
+            ChildSpec.OfUser(file, arguments) with { SharesOutput = true }),
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(limit);
+        ProgressMonitor? monitor = null;
         try
         {
-            (ChildProcess? child, string? error) = await starting.WaitAsync(timeout.Token);
+            (ChildProcess? child, string? error) = await starting.WaitAsync(progress?.Standstill < limit ? progress.Standstill : limit, timeout.Token);
             if (child is null) return $"'{command}' could not be run: {error}";
-            ProcessExit exit = await child.Exited.WaitAsync(timeout.Token);
+            monitor = progress is null ? null : ProgressMonitor.OfProgram(child.Pid, progress);
+            ProcessExit exit = await child.Exited.WaitAsync(timeout.Token).WaitAsync(monitor?.Hung ?? default);
             child.Dispose();
             return exit.IsSuccess ? null : $"'{command}' ended with {exit}";
         }
-        catch (OperationCanceledException)
+        catch (Exception error) when (error is OperationCanceledException or TimeoutException)
         {
+            bool isHung = progress is not null && !timeout.IsCancellationRequested;
             await Task.WhenAny(EndAsync(starting), Task.Delay(KillLimit, CancellationToken.None));
             return cancellation.IsCancellationRequested
                 ? $"'{command}' was ended with what waited for it"
+                : isHung ? progress!.Failure
                 : $"'{command}' did not end within {limit.TotalSeconds:0} s";
+        }
+        finally
+        {
+            monitor?.Dispose();
         }
     }
 

@@ -343,6 +343,7 @@ public sealed partial class InstanceController : IDisposable
         fence.Table.Family(Environment.ProcessId, children);
         // What is called for the first time is looked up in its library, whose disk may hang by then.
         _ = Libc.Kill(Environment.ProcessId, 0);
+        _ = home.Writers.IsOn(Environment.ProcessId);
         _ = ProcessKinds.Of(fence.Table, Environment.ProcessId);
     }
 

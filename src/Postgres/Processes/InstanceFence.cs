@@ -152,7 +152,7 @@ internal sealed class InstanceFence : IDisposable
     private bool WorksHere(int pid)
     {
         int error = Table.Whereabouts(pid, out FileIdentity directory);
-        if (error == 0) return home.Is(directory);
+        if (error == 0) return home.Is(directory) || home.Writers.IsOn(pid);
         if (!ProcessTable.IsGone(error) && !ProcessTable.IsForeign(error)) hidden = true;
         return false;
     }

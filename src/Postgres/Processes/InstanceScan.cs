@@ -24,7 +24,7 @@ internal sealed class InstanceScan(ProcessTable table)
             {
                 if (pid == self) continue;
                 int error = table.Whereabouts(pid, out FileIdentity directory);
-                if (error == 0 && home.Is(directory)) inside.Add(pid);
+                if (error == 0 && (home.Is(directory) || home.Writers.IsOn(pid))) inside.Add(pid);
                 // Kernel threads and others' processes have no readable directory: their children cannot be ours either way.
                 else if (error != 0 && !ProcessTable.IsGone(error) && !ProcessTable.IsForeign(error)) Miss($"the directory of process {pid}", error);
             }

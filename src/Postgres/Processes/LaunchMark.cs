@@ -9,10 +9,10 @@ namespace Patroni.Raft.Postgres.Processes;
 /// </summary>
 internal static unsafe class LaunchMark
 {
-    private const int Locks = 10;
+    internal const int Locks = 10;
 
     /// <summary>Must be the same in every version of the agent.</summary>
-    private const ulong Value = 2_054_325_432;
+    internal const ulong Value = 2_054_325_432;
 
     /// <summary>Marks this process; false if the system forbids it. Children inherit the mark, so no child is ever without it.</summary>
     internal static bool Set()

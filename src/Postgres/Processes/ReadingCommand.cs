@@ -14,7 +14,7 @@ public static class ReadingCommand
     {
         if (ShellWords.Split(command) is not [var file, .. var arguments]) return "it is empty or has an unclosed quote";
         ToolResult result = await Tool.RunAsync(
-            new() { File = ShellWords.Resolve(file), Arguments = arguments, WorkingDirectory = "/", Input = input }, limit, cancellation: cancellation);
+            ChildSpec.OfUser(file, arguments) with { Input = input }, limit, cancellation: cancellation);
         return result.IsSuccess ? null : result.Describe();
     }
 }

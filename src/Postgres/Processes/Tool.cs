@@ -31,7 +31,7 @@ internal static class Tool
 
     /// <summary>Runs it.</summary>
     /// <param name="spec">What; its log file is not used.</param>
-    /// <param name="timeout">Null: as long as it takes.</param>
+    /// <param name="timeout">Null: as long as it makes progress (<see cref="ChildSpec.Progress"/>).</param>
     /// <param name="onLine">Called with each line of output as it appears (ended by newline or carriage return).</param>
     /// <param name="cancellation">Kills it.</param>
     internal static async Task<ToolResult> RunAsync(
@@ -44,21 +44,30 @@ internal static class Tool
             // Blocking reads of a pipe do not belong on the thread pool.
             Task<string> output = Task.Factory.StartNew(() => ReadAll(child.Output!, onLine), CancellationToken.None,
                 TaskCreationOptions.LongRunning, TaskScheduler.Default);
-            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            ProgressLimit progress = spec.Progress ?? new(Path.GetFileName(spec.File), ProgressLimit.CommandStandstill);
+            using ProgressMonitor? monitor = timeout is null ? ProgressMonitor.OfProgram(child.Pid, progress, spec.WritesTo) : null;
+            WriterMark? mark = spec.WritesTo is { } directory ? new(directory) : null;
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
             if (timeout is { } time) limit.CancelAfter(time);
             try
             {
                 ProcessExit exit = await child.Exited.WaitAsync(limit.Token);
+                if (exit.IsSuccess) mark?.Release();
+                else mark?.Kill();
                 await RestAsync(output);
                 return new(exit, output.IsCompletedSuccessfully ? output.Result : "", null);
             }
             catch (OperationCanceledException)
             {
                 child.KillGroup();
+                mark?.Kill();
+                // A program that survives may still write, so nothing else may begin. The monitor reports it.
                 await child.Exited;
                 await RestAsync(output);
                 string text = output.IsCompletedSuccessfully ? output.Result : "";
-                return new(null, text, cancellation.IsCancellationRequested ? "cancelled" : $"killed after {timeout!.Value.TotalSeconds:F0} s without an end");
+                return new(null, text, cancellation.IsCancellationRequested ? "cancelled"
+                    : timeout is null ? $"{progress.Failure} and was killed"
+                    : $"killed after {timeout.Value.TotalSeconds:F0} s without an end");
             }
         }
     }

@@ -42,6 +42,9 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     /// </summary>
     public TimeSpan StandstillLimit { get; init; } = TimeSpan.FromHours(1);
 
+    /// <inheritdoc cref="ProgressLimit.Report"/>
+    public Action<string>? Stalled { get; init; }
+
     /// <summary>Runs it. Cancelling kills what runs and moves the directory away.</summary>
     public async Task<BootstrapResult> RunAsync(CancellationToken cancellation = default)
     {
@@ -55,7 +58,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         {
             // What belonged to data that are gone. Somebody may miss it: it is kept.
             if (DataDirectory.MoveAttached(settings) is { } attached) return new BootstrapResult.Failed($"cannot bootstrap: {attached}", null);
-            Directory.CreateDirectory(settings.DataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+            DataDirectory.Prepare(settings.DataDir, forUserCommand: settings.CustomBootstrap is not null);
             if (settings.CustomBootstrap is null && settings.InitdbOptions.FirstOrDefault(static o => o.Name is "waldir" or "xlogdir")?.Value is { } wal)
                 AttachedDirectories.Claim(settings, (await ServerBinaries.MajorVersionAsync(settings, cancellation)).Version ?? 0, wal, []);
             DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Initialize, settings.DataDir, settings.CustomBootstrap?.Name ?? "initdb");
@@ -127,8 +130,13 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 arguments.Add($"--pwfile={passwordFile}");
             }
             LogInitdb(settings.DataDir);
-            ToolResult result = await Tool.RunAsync(
-                new() { File = settings.Binary("initdb"), Arguments = arguments, WorkingDirectory = settings.DataDir }, cancellation: cancellation);
+            ToolResult result = await Tool.RunAsync(new()
+            {
+                File = settings.Binary("initdb"),
+                Arguments = arguments,
+                WorkingDirectory = settings.DataDir,
+                Progress = ProgressLimit.OfTool("initdb", settings, Stalled),
+            }, cancellation: cancellation);
             cancellation.ThrowIfCancellationRequested();
             return result.IsSuccess ? null : $"initdb failed: {result.Describe()}";
         }
@@ -143,7 +151,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         (ChildSpec? spec, string? error) = CommandOf(method, settings.Scope, settings.DataDir, []);
         if (spec is null) return error;
         LogCustom(method.Name, method.Command);
-        ToolResult result = await Tool.RunAsync(spec, cancellation: cancellation);
+        var limit = ProgressLimit.OfCommand($"the bootstrap method {method.Name}", settings, Stalled);
+        ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {result.Describe()}";
         return DataDirectory.ReadMajorVersion(settings.DataDir, out string problem) is null
@@ -159,13 +168,15 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         if (!method.NoParams) arguments.AddRange([$"--scope={scope}", $"--datadir={dataDir}"]);
         arguments.AddRange(method.Options.Select(static option => option.ToString()));
         arguments.AddRange(further);
-        return (new() { File = ShellWords.Resolve(file), Arguments = arguments, WorkingDirectory = dataDir }, null);
+        return (ChildSpec.OfUser(file, arguments) with { WritesTo = dataDir }, null);
     }
 
     private async Task<string?> SetUpAsync(CancellationToken cancellation)
     {
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return error;
+        DataDirectory.CorrectMode(settings.DataDir);
+        BarmanEdits.UndoForNewCluster(settings.DataDir);
         bool keepsRecovery = settings.CustomBootstrap is { KeepExistingRecoveryConf: true };
         if (settings.CustomBootstrap is { RecoveryConf.IsEmpty: false } || (keepsRecovery && SignalFiles.HasStandby(settings.DataDir)))
             SignalFiles.RequestRecovery(settings.DataDir);
@@ -257,11 +268,10 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 new(settings.ConnectAddress, settings.Superuser)]);
         try
         {
-            ToolResult result = await Tool.RunAsync(new()
+            ToolResult result = await Tool.RunAsync(ChildSpec.OfUser(file, arguments) with
             {
-                File = ShellWords.Resolve(file),
-                Arguments = arguments,
-                WorkingDirectory = settings.DataDir,
+                WritesTo = settings.DataDir,
+                Progress = ProgressLimit.OfCommand("post_bootstrap", settings, Stalled),
                 Environment = new Dictionary<string, string>
                 { ["PGPASSFILE"] = passFile, ["PGOPTIONS"] = SessionOptions.Of(settings.DataDir) },
             }, cancellation: cancellation);

@@ -51,6 +51,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
 {
     private static readonly ReplicaMethod BaseBackup = new() { Name = "basebackup" };
 
+    /// <inheritdoc cref="ProgressLimit.Report"/>
+    public Action<string>? Stalled { get; init; }
+
     /// <summary>Runs it.</summary>
     /// <param name="request">What.</param>
     /// <param name="progress">Told about every change, from another thread; for pg_basebackup.</param>
@@ -74,7 +77,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 if (!method.KeepData && holdsData) DataDirectory.Wipe(settings, request.Proof, request.Permit!);
                 else if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
                 holdsData = false;
-                Directory.CreateDirectory(settings.DataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                DataDirectory.Prepare(settings.DataDir, forUserCommand: !method.IsBaseBackup);
+                // pgBackRest takes the file that a crash left for a running server. The proof says that none runs.
+                TryDelete(Path.Combine(settings.DataDir, PostmasterPidFile.FileName));
                 if (method.IsBaseBackup) await ClaimAttachedAsync(method, request.Source!, cancellation);
                 DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir,
                     $"{method.Name} from {request.Source?.Node.Value ?? "no leader"}");
@@ -125,6 +130,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         if (request.ExpectedSystemIdentifier is { } expected && control.SystemIdentifier != expected)
             return new CloneResult.Failed(
                 $"{method.Name} brought a cluster with system identifier {control.SystemIdentifier}, but this cluster's is {expected}");
+        DataDirectory.CorrectMode(settings.DataDir);
         DataDirectory.OpenAsCopied(settings.DataDir);
         FollowMark? mark = request.Mark;
         if (mark is not null && request.Source is { IsReplica: true } && method.IsBaseBackup && FollowMarkFile.ReadCopied(settings.DataDir) is { } its
@@ -161,8 +167,15 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         ChildSpec? spec = method.IsBaseBackup ? BaseBackupSpec(method, source!, conninfo, version.Value) : CommandSpec(method, conninfo, passFile, out error);
         if (spec is null) return error;
         LogMethod(method.Name, source?.Node.Value ?? "no leader");
-        ToolResult result = await Tool.RunAsync(spec, onLine: line =>
+        var copied = new BaseBackupActivity();
+        // A spread checkpoint takes long, and pg_basebackup waits for it in silence.
+        ProgressLimit limit = method.IsBaseBackup && spec.Arguments.Contains("--checkpoint=fast")
+            ? ProgressLimit.OfTool("pg_basebackup", settings, Stalled)
+            : ProgressLimit.OfCommand($"the replica method {method.Name}", settings, Stalled);
+        if (method.IsBaseBackup) limit = limit with { HasAdvanced = copied.HasAdvanced };
+        ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, onLine: line =>
         {
+            copied.Read(line);
             if (CloneProgress.Parse(line) is { } seen) progress?.Invoke(seen);
         }, cancellation: cancellation);
         return result.IsSuccess ? null : result.Describe();
@@ -194,11 +207,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         if (!method.NoParams)
             arguments.AddRange([$"--scope={settings.Scope}", "--role=replica", $"--datadir={settings.DataDir}", $"--connstring={conninfo}"]);
         arguments.AddRange(method.Options.Select(option => option.ToString()));
-        return new()
+        return ChildSpec.OfUser(file, arguments) with
         {
-            File = ShellWords.Resolve(file),
-            Arguments = arguments,
-            WorkingDirectory = settings.DataDir,
+            WritesTo = settings.DataDir,
             Environment = new Dictionary<string, string> { ["PGPASSFILE"] = passFile },
         };
     }
@@ -211,7 +222,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // Mode 0600 in our own directory; the next clone replaces it.
+            // The next clone replaces the password file, and a method reports a pid file that is in its way.
         }
     }
 

@@ -40,6 +40,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
     public string LogFile => Path.Combine(settings.StateDirectory, "pg_rewind.log");
 
+    /// <inheritdoc cref="ProgressLimit.Report"/>
+    public Action<string>? Stalled { get; init; }
+
     /// <summary>Rewinds if needed.</summary>
     /// <param name="leader">Address of the primary to follow.</param>
     /// <param name="proof">That no process of our instance runs.</param>
@@ -99,10 +102,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         string why = "an earlier rewind was interrupted";
         if (!again)
         {
-            switch (await Divergence.CheckAsync(settings, control, source.History, cancellation))
+            switch (Divergence.Check(settings, control, source.History, cancellation))
             {
                 case DivergenceResult.Contained contained: return new RewindResult.NotNeeded(contained.Reason);
-                case DivergenceResult.Unknown unknown: return Fail(unknown.Reason);
                 case DivergenceResult.Diverged diverged: why = diverged.Reason; break;
             }
         }
@@ -128,6 +130,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     /// <summary>Saves the discarded WAL, brings an intact directory to a clean shutdown and writes the mark; returns what went wrong.</summary>
     private async Task<string?> PrepareAsync(PostgresAddress leader, TimelineHistory history, ControlData control, long growth, CancellationToken cancellation)
     {
+        DataDirectory.CorrectMode(settings.DataDir);
         // The copy must leave the space that pg_rewind needs.
         await new DiscardedWalSaver(settings, logger) { ReserveBytes = DiscardedWalSaver.DefaultReserveBytes + growth }
             .SaveAsync(control, history, null, cancellation);
@@ -233,6 +236,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         return new()
         {
             File = settings.Binary("pg_rewind"),
+            Progress = ProgressLimit.OfTool("pg_rewind", settings, Stalled),
             Arguments = arguments,
             WorkingDirectory = settings.DataDir,
             // It may begin with a crash recovery of its own.
@@ -260,6 +264,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         var recovery = new ChildSpec
         {
             File = settings.Binary("postgres"),
+            Progress = ProgressLimit.OfTool("crash recovery before pg_rewind", settings, Stalled),
             Arguments = arguments,
             WorkingDirectory = settings.DataDir,
             Environment = PostmasterPidFile.Disregarded(settings.DataDir),

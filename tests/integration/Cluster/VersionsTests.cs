@@ -91,7 +91,7 @@ public sealed class VersionsTests
         string script = Path.Combine(cluster.Root, "tablespace.sh");
         await File.WriteAllTextAsync(script, $"""
             #!/bin/sh
-            space=$(dirname "$PWD")/space
+            space=$(dirname "$('{cluster.PostgresBinaries}/psql' -XAtc 'SHOW data_directory' "$1")")/space
             mkdir "$space"
             '{cluster.PostgresBinaries}/psql' -X -v ON_ERROR_STOP=1 -c "CREATE TABLESPACE space LOCATION '$space'" \
               -c "CREATE TABLE filled TABLESPACE space AS SELECT n, repeat('x', 500) AS text FROM generate_series(1, 1000) n" "$1"

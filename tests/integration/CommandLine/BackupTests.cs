@@ -20,7 +20,12 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         (TestCluster cluster, TestNode primary) = (site.Cluster, await site.Cluster.PrimaryAsync());
         TestNode replica = await cluster.ReplicaAsync();
         await site.FollowAsync("## pgBackRest", primary);
+        // A crash leaves postmaster.pid behind, over which pgBackRest refuses to restore.
+        string crash = $"sh -c 'test /proc/$0/cwd -ef {replica.DataDirectory} && kill -KILL $0' {replica.PostmasterId()}";
+        await cluster.ConfigureAsync($$$"""{"postgresql": {"before_stop": "{{{crash}}}"}}""");
         await site.CopyAnewAsync(replica, "pgbackrest");
+        await cluster.ConfigureAsync("""{"postgresql": {"before_stop": null}}""");
+        Assert.Equal(Site.WalOf(replica), Linked(replica.DataDirectory));
 
         string before = await site.DropTableAsync(primary);
         // All that the archive has, and so without the table.
@@ -218,8 +223,9 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
             product.Dispose();
         }
 
-        /// <summary>Gives a node's agent the programs and the settings of its machine.</summary>
-        public void Equip(TestNode node) => node.Prefix = ["env", .. Variables(node).Select(static pair => $"{pair.Key}={pair.Value}")];
+        /// <summary>Gives a node's agent the programs and the settings of its machine. Each needs its own place for <c>--link-all</c> here.</summary>
+        public void Equip(TestNode node) => node.Prefix =
+            ["env", $"PGBACKREST_LINK_MAP=pg_wal={WalOf(node)}", .. Variables(node).Select(static pair => $"{pair.Key}={pair.Value}")];
 
         /// <summary>Makes the files of a chapter, and runs its commands on the primary's machine.</summary>
         public async Task FollowAsync(string chapter, TestNode primary)

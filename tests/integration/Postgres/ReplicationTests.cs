@@ -308,7 +308,8 @@ public sealed class ReplicationTests(ITestOutputHelper output)
             await using FileStream file = File.Create(segment);
             file.SetLength(control.WalSegmentSizeBytes);
         }
-        Assert.IsType<DivergenceResult.Diverged>(await Divergence.CheckAsync(c.Settings, control, outcome.History));
+        // No program is needed for this: some distributions package pg_waldump separately.
+        Assert.IsType<DivergenceResult.Diverged>(Divergence.Check(c.Settings with { BinDir = "/nonexistent" }, control, outcome.History));
         foreach (string segment in empty) File.Delete(segment);
         await b.CheckpointAsync();
         RewindResult result = await c.Rewinder.RunAsync(b.Settings.ConnectAddress, proof, Permits.Rewind);

@@ -38,6 +38,18 @@ public sealed class AttachedDirectoriesTests : IDisposable
 
     private VerifiedStopped Proof => controller.VerifyStopped()!;
 
+    [Theory]
+    [InlineData(".wal-g/prefetch/running")]
+    [InlineData("walg_data/walg_archive_status")]
+    [InlineData(".wal-e/prefetch")]
+    public void Directories_of_archiving_tools_are_removed_with_the_WAL(string directory)
+    {
+        Make();
+        Directory.CreateDirectory(Path.Combine(Wal, directory));
+        DataDirectory.Wipe(settings, Proof, Permits.Remove);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(Wal));
+    }
+
     [Fact]
     public void Directory_that_is_set_aside_stays_complete_and_is_never_pruned()
     {

@@ -56,6 +56,12 @@ public sealed class ExecutableTests : IDisposable
     public async Task A_hook_that_does_not_end_is_killed() =>
         Assert.Contains("did not end", await HookCommand.RunAsync("sleep 300", TimeSpan.FromMilliseconds(100), CancellationToken.None));
 
+    [Theory]
+    [InlineData(ProcessTable.ENOSYS, "Linux 5.4")]
+    [InlineData(Libc.EPERM, "seccomp")]
+    [InlineData(Libc.ESRCH, null)]
+    public void A_missing_system_call_names_the_remedy(int error, string? problem) => Check(problem, KernelSupport.Describe("pidfd_open", error));
+
     private static Task<string?> Run(string command) => HookCommand.RunAsync(command, TimeSpan.FromMinutes(1), CancellationToken.None);
 
     private static void Check(string? expected, string? problem)

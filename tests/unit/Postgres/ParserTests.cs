@@ -32,15 +32,6 @@ public sealed class ParserTests
     public void A_malformed_history_file_is_refused(string text) => Assert.Null(TimelineHistory.Parse(new(4), text));
 
     [Theory]
-    [InlineData("pg_waldump: fatal: could not find a valid record after 0/3000060", false)]
-    [InlineData("pg_waldump: error: could not find a valid record after 0/3000060: invalid magic number 0000", false)]
-    [InlineData("rmgr: Heap        len (rec/tot):     59/    59, tx:        735, lsn: 0/03000060, prev 0/03000028, desc: INSERT", true)]
-    [InlineData("pg_waldump: error: WAL segment size must be a power of two between 1 MB and 1 GB, but the WAL file header specifies 0 bytes", true)]
-    [InlineData("", true)]
-    public void Only_one_answer_of_pg_waldump_means_that_there_is_no_record(string output, bool mayBe) =>
-        Assert.Equal(mayBe, Divergence.MayHoldRecord(output));
-
-    [Theory]
     [InlineData("postgres: archiver last was 000000010000000000000003\0\0", true)]
     [InlineData("postgres: archiver   ", true)]
     [InlineData("postgres: 15/main: archiver archiving 000000010000000000000003", true)]
