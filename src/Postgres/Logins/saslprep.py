@@ -7,9 +7,10 @@ import itertools
 import stringprep
 import textwrap
 import unicodedata
+from collections.abc import Iterable
 
 
-def kind(code):
+def kind(code: int) -> str:
     for name, tables in [("space", "c12"), ("nothing", "b1"), ("prohibited", "a1 c21 c22 c3 c4 c5 c6 c7 c8 c9"),
                          ("right-to-left", "d1"), ("left-to-right", "d2")]:
         if any(getattr(stringprep, "in_table_" + table)(chr(code)) for table in tables.split()):
@@ -17,7 +18,7 @@ def kind(code):
     return "neutral"
 
 
-def write(name, entries):
+def write(name: str, entries: Iterable[Iterable[int]]) -> None:
     text = " ".join(",".join(f"{number:X}" for number in entry) for entry in entries)
     print(textwrap.fill(text, 120, initial_indent=name + " ", subsequent_indent=name + " "))
 
