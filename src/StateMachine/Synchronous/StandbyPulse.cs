@@ -56,6 +56,12 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// <summary>Whether <see cref="FlushLsn"/> is its replay position, because commits wait for that.</summary>
     private bool CountsReplay { get; init; }
 
+    /// <summary>Its real flush position, also while replay counts.</summary>
+    private Lsn<FlushEnd> FlushedLsn { get; init; }
+
+    /// <summary>Whether it still confirms all commits except those of sessions that chose <c>remote_apply</c>.</summary>
+    private bool ConfirmsOtherCommits { get; init; }
+
     /// <summary>The primary's clients at the last look.</summary>
     private PrimaryActivity? Activity { get; init; }
 
@@ -67,7 +73,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// One whose host answers may only have a slow disk, and without it nobody could take over.
     /// </summary>
     /// <param name="ttlMs">ttl in force.</param>
-    public bool IsLost(long ttlMs) => IsSilent && (IsUnreached || SilentMs >= ttlMs);
+    public bool IsLost(long ttlMs) => IsSilent && (IsUnreached || (SilentMs >= ttlMs && !ConfirmsOtherCommits));
 
     /// <summary>0 for who confirms what it is sent, 1 for who did not a short while ago, <see cref="Silent"/> for who does not.</summary>
     internal int DoubtAt(long nowMs) => IsSilent ? Silent : nowMs < DoubtedUntilMs ? 1 : 0;
@@ -101,7 +107,8 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     {
         if (before is not null && lookedMs <= before.SeenMs) return before;
         Lsn<FlushEnd> replayed = ((Lsn)row.ReplayLsn).As<FlushEnd>();
-        bool countsReplay = world.State.Settings.Postgresql.Parameters.GetValueOrDefault("synchronous_commit") is "remote_apply"
+        bool isConfigured = world.State.Settings.Postgresql.Parameters.GetValueOrDefault("synchronous_commit") is "remote_apply";
+        bool countsReplay = isConfigured
             || (before is { CountsReplay: true } && before.FlushLsn == replayed)
             || (before?.Activity is { } earlier && row.FlushLsn >= earlier.FlushLsn && WaitsForReplay(earlier, server, world.State.Sync));
         ConnectedStandby confirmed = row with
@@ -110,7 +117,14 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
             // Commits also wait for WAL that a stopped WAL sender never sends.
             SentLsn = Lsn.Max(row.SentLsn, server.Activity?.FlushLsn ?? default),
         };
-        return After(before, confirmed, lookedMs, world.NowMs) with { CountsReplay = countsReplay, Activity = server.Activity };
+        bool flushes = before is { Activity: { } last } && (row.FlushLsn >= last.FlushLsn || row.FlushLsn != before.FlushedLsn);
+        return After(before, confirmed, lookedMs, world.NowMs) with
+        {
+            CountsReplay = countsReplay,
+            Activity = server.Activity,
+            FlushedLsn = row.FlushLsn,
+            ConfirmsOtherCommits = countsReplay && !isConfigured && flushes,
+        };
     }
 
     /// <summary>

@@ -315,6 +315,8 @@ public sealed class SyncKeeperTests
             memory = SyncKeeper.Observe(view with { NowMs = now, Server = server }, memory, now, []);
         }
         Assert.Equal(silent, string.Join(' ', memory.Pulses.Where(static pulse => pulse.Value.IsSilent).Select(static pulse => pulse.Key)));
+        // A standby that flushes all WAL still protects the other commits, so only a spare may replace it.
+        Assert.Equal(flushedByB < 2000, memory.Pulses[B].IsLost(ttlMs: 3_000));
     }
 
     [Theory]
