@@ -120,6 +120,13 @@ public static class HostChecks
         return problems;
     }
 
+    /// <summary>The guard would take an agent that runs in the data directory for a process of PostgreSQL, and fence it.</summary>
+    public static IReadOnlyList<ConfigurationProblem> CheckWorkingDirectory(NodeConfiguration node) =>
+        node.Postgresql is { DataDirectory: var data } && new DirectoryInfo("/proc/self/cwd").LinkTarget == data.TrimEnd('/')
+            ? [node.ProblemAt("postgresql.data_dir", $"{data} is the working directory: start the agent from another directory",
+                ConfigurationProblemKind.Conflict)]
+            : [];
+
     /// <summary>Whether the node has no Raft state yet; false when its directory cannot be read.</summary>
     public static bool IsFirstStart(NodeConfiguration node)
     {

@@ -71,7 +71,6 @@ public sealed partial class ActionExecutor
         if (control is null) return (new(error!), false);
         new RestoredCopy(instance.Settings).Settle(instance.Controller);
         DataDirectory.CorrectMode(instance.Settings.DataDir);
-        if (mode == LaunchMode.Standby) BarmanEdits.UndoForReplica(instance.Settings.DataDir);
         AttachedDirectories.Learn(instance.Settings, control.SystemIdentifier, control.MajorVersion);
         TimelineId? timeline = await SelectTimelineAsync(role, cancellation);
         ConfigurationWrite write = await files.WriteAsync(role, control.MajorVersion, cancellation);

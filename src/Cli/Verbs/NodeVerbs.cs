@@ -110,6 +110,7 @@ internal static class NodeVerbs
     {
         NodeConfiguration? loaded = Load(request, terminal, static read =>
             [.. HostChecks.CheckInUse(read), .. HostChecks.CheckRights(read), .. ParameterCheck.OfStart(read), .. UserCommands.OfStart(read),
+                .. HostChecks.CheckWorkingDirectory(read),
                 .. SecurityWarnings.OfNewGroup(read)]);
         if (loaded is not { } configuration) return 1;
         if (configuration.Vip.Addresses.IsEmpty) HostNetwork.PassRightsOn();

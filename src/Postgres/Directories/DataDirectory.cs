@@ -253,13 +253,14 @@ public static class DataDirectory
         Clear(settings.DataDir);
         DurableFile.FsyncDirectory(settings.DataDir);
         DirectoryWork.Abandon(settings.StateDirectory);
-        if (settings.CreateReplicaMethods.Concat(settings.RemoteReplicaMethods).Any(static method => !method.IsBaseBackup))
-            RemoveEmpty(settings.DataDir.TrimEnd('/'));
+        RemoveIfEmpty(settings);
     }
 
     /// <summary>Methods that were written for Patroni find no directory after a reinit or a failed attempt.</summary>
-    private static void RemoveEmpty(string dataDir)
+    internal static void RemoveIfEmpty(PostgresSettings settings)
     {
+        if (settings.CreateReplicaMethods.Concat(settings.RemoteReplicaMethods).All(static method => method.IsBaseBackup)) return;
+        string dataDir = settings.DataDir.TrimEnd('/');
         try
         {
             if (new DirectoryInfo(dataDir).LinkTarget is null) Directory.Delete(dataDir);

@@ -98,6 +98,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 LogMethodFailed(method.Name, failure);
                 failures.Add($"{method.Name}: {failure}");
                 if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
+                if (method.IsBaseBackup) DataDirectory.RemoveIfEmpty(settings);
             }
         }
         catch (OperationCanceledException)
@@ -132,6 +133,8 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 $"{method.Name} brought a cluster with system identifier {control.SystemIdentifier}, but this cluster's is {expected}");
         DataDirectory.CorrectMode(settings.DataDir);
         DataDirectory.OpenAsCopied(settings.DataDir);
+        // A copy of another cluster must not start writing to that cluster's archive.
+        if (!method.IsBaseBackup && request.ExpectedSystemIdentifier is not null) BarmanEdits.UndoForReplica(settings.DataDir);
         FollowMark? mark = request.Mark;
         if (mark is not null && request.Source is { IsReplica: true } && method.IsBaseBackup && FollowMarkFile.ReadCopied(settings.DataDir) is { } its
             && its.Epoch < mark.Epoch) mark = its;

@@ -136,7 +136,8 @@ public sealed partial class RestoredCopy
         (ChildSpec? spec, string? error) = Bootstrap.CommandOf(method, settings.Scope, DataDir, arguments.OfType<string>());
         if (spec is null) return error;
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        Task<ToolResult> run = Tool.RunAsync(spec, onLine: tell, cancellation: stop.Token);
+        // The operator's own directory may hold the live data, which a relative path in the command would overwrite.
+        Task<ToolResult> run = Tool.RunAsync(spec with { WorkingDirectory = DataDir }, onLine: tell, cancellation: stop.Token);
         DriveInfo[] disks = Disks();
         bool isFull = false;
         while (await Task.WhenAny(run, Task.Delay(Look, CancellationToken.None)) != run)

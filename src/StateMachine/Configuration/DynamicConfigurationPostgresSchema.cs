@@ -183,6 +183,6 @@ public static class PostgresqlSchema
             [.. new[] { "on_start", "on_stop", "on_restart", "on_reload", "on_role_change" }
                 .Select(c => Of(c, SettingType.Text, $"Command for {c}."))]),
         Of("pre_promote", SettingType.Text, "Command before a promotion; failure, or no end within primary_start_timeout, gives the leadership back."),
-        Of("before_stop", SettingType.Text, "Command before PostgreSQL is stopped; the stop waits for its end and goes on whatever its exit code."),
+        Of("before_stop", SettingType.Text, "Command before PostgreSQL is stopped; the stop waits for it, within pg_ctl_timeout (at least 30 s), and goes on whatever its exit code."),
     ];
 }

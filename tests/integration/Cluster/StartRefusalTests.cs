@@ -34,6 +34,17 @@ public sealed class StartRefusalTests
     }
 
     [Fact]
+    public async Task Agent_refuses_to_run_in_its_data_directory()
+    {
+        await using TestCluster cluster = new(new() { DataNodes = 1 });
+        TestNode node = cluster.Nodes[0];
+        node.Prefix = ["env", "-C", Directory.CreateDirectory(node.DataDirectory).FullName];
+        node.Start();
+        Assert.Equal(1, await node.AgentExitAsync());
+        Assert.Contains("postgresql.data_dir", await File.ReadAllTextAsync(node.Log));
+    }
+
+    [Fact]
     public Task A_port_in_use_by_somebody_else_keeps_PostgreSQL_from_starting_and_the_member_says_so() =>
     TestCluster.RunAsync(new() { DataNodes = 1 }, async cluster =>
     {

@@ -70,7 +70,9 @@ public sealed class UserSetupTests
         foreach (TestNode node in cluster.DataNodes)
         {
             JsonNode postgresql = cluster.Document["nodes"]![node.Name]!["postgresql"]!;
-            (postgresql["create_replica_methods"], postgresql["own"]) = (new JsonArray("own"), Command("replica"));
+            (postgresql["create_replica_methods"], postgresql["own"]) = (new JsonArray("basebackup", "own"), Command("replica"));
+            // pg_basebackup fails before it writes anything.
+            postgresql["basebackup"] = new JsonObject { ["max-rate"] = "1" };
             postgresql["callbacks"] = new JsonObject { ["on_start"] = "sh hook.sh" };
             postgresql["bin_name"] = new JsonObject { ["postgres"] = launcher };
             node.Prefix = ["env", "-C", home, "KUBERNETES_SERVICE_HOST=kept", $"BIN={Product.PostgresBinaries}"];
