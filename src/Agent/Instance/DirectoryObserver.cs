@@ -139,6 +139,8 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
                 SystemIdentifier = status.SystemIdentifier,
                 NewestWal = newest,
             };
+            // This position is reported. Falling back to an older one after a failed look would count as a revert.
+            if (inUse is { } used) inUse = used with { Data = (PresentData)Data };
         }
         // Tablespaces come and go while PostgreSQL runs.
         DateTime changed = Directory.GetLastWriteTimeUtc(Path.Combine(instance.Settings.DataDir, "pg_tblspc"));

@@ -37,6 +37,31 @@ public sealed class ActionExecutorTests
         Assert.IsType<DirectoryState.Empty>(await DataDirectory.InspectAsync(standby.Settings));
     }
 
+    [Fact]
+    public async Task Unreadable_directory_of_a_silent_primary_keeps_the_last_observed_end_of_WAL()
+    {
+        await using TestInstance primary = await TestInstance.PrimaryAsync("a");
+        await using LocalInstance local = Local(primary);
+        string data = primary.Settings.DataDir, version = Path.Combine(data, "PG_VERSION");
+        using var owner = new OwnerKeeper(() => data, Leader, static () => { }, NullLogger<OwnerKeeper>.Instance);
+        var observer = new InstanceObserver(local, Leader, owner);
+        Task<Observation> AnsweredAsync() => Wait.ForAsync("an answer",
+            async () => await observer.LookAsync(0, default) is { Server: PrimaryServer, Data: PresentData } seen ? seen : null);
+        await AnsweredAsync();
+        await primary.SqlAsync("CREATE TABLE written ()");
+        var reported = (PresentData)(await AnsweredAsync()).Data;
+
+        IReadOnlyList<int> processes = ProcessControl.WorkingIn(data);
+        foreach (int id in processes) ProcessControl.Signal(id, ProcessControl.SigStop);
+        File.Move(version, version + ".hidden");
+        observer.ForgetData();
+        Observation blind = await observer.LookAsync(0, default);
+        File.Move(version + ".hidden", version);
+        foreach (int id in processes) ProcessControl.Signal(id, ProcessControl.SigCont);
+
+        Assert.Equal(reported.WalEnd, Assert.IsType<PresentData>(blind.Data).WalEnd);
+    }
+
     /// <summary>A replica is marked before it is pointed to anybody, and not taken for disconnected before PostgreSQL is.</summary>
     [Fact]
     public async Task A_replica_is_marked_first_and_disconnected_for_sure()
