@@ -7,7 +7,7 @@ namespace Patroni.Raft.Agent.Configuration;
 public static class ConfigurationText
 {
     /// <summary>The largest file, and the most text that its aliases may expand to.</summary>
-    public const int MaxBytes = 16 * 1024 * 1024;
+    public const int MaxBytes = 4 * 1024 * 1024;
 
     /// <summary>What a decoder puts in place of invalid bytes.</summary>
     internal const char Replacement = '\uFFFD';
@@ -65,5 +65,5 @@ public static class ConfigurationText
         $"has bytes that are not valid {encoding}; convert it to UTF-8", ConfigurationProblemKind.Syntax, line, source);
 
     private static ConfigurationProblem TooLarge(string source) =>
-        new("", "is larger than 16 MiB; this is not a configuration file", ConfigurationProblemKind.Syntax, 0, source);
+        new("", "is larger than 4 MiB; this is not a configuration file", ConfigurationProblemKind.Syntax, 0, source);
 }

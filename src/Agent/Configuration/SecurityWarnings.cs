@@ -36,7 +36,7 @@ public static class SecurityWarnings
     {
         OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
             + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
-        WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample; "
+        WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
             + "make one with 'patroni-raft raft password' (see 'Security warnings' in docs/configuration.md)",
         _ => "see the log of the member",
     };

@@ -48,7 +48,7 @@ internal static class YamlLimits
             isKey = !isKey && open.TryPeek(out var parent) && parent.Start is MappingStart;
             if (values > ConfigurationFiles.MaxValues) throw TooMany(next.Start, next.End);
             if (characters > ConfigurationText.MaxBytes)
-                throw new YamlException(next.Start, next.End, "aliases (*name) expand to more than 16 MiB; this is not a configuration");
+                throw new YamlException(next.Start, next.End, "aliases (*name) expand to more than 4 MiB; this is not a configuration");
         }
     }
 

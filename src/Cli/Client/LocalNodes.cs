@@ -47,7 +47,7 @@ public sealed class LocalNodes(string directory, string processes)
         }
 
         return paths.Length == 0 ? null
-            : $"{paths} exists but is not readable by user {Environment.UserName}: run the command as the agent's user (sudo -u postgres)";
+            : $"{paths} exists but is not readable by user {Environment.UserName}: run the command as the agent's user (sudo -u postgres), or correct the file's owner and mode";
     }
 
     private IEnumerable<string> AllFiles() => System.IO.Directory.EnumerateFiles(directory)

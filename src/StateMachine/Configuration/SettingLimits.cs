@@ -9,7 +9,7 @@ public static class SettingLimits
     public const int Level = 7;
 
     /// <summary>Keys and list items, at all depths together.</summary>
-    public const int MaxKeys = 5_000;
+    public const int MaxKeys = 2_500;
 
     /// <summary>Keys and values together, in bytes of UTF-8.</summary>
     public const int MaxBytes = 256 * 1024;

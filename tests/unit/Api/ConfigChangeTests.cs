@@ -30,8 +30,8 @@ public sealed class ConfigChangeTests
     public void Concurrent_patches_cannot_exceed_the_limit_together()
     {
         InMemoryNode node = At(Level);
-        Assert.True(node.Do(new PatchConfig(Parameters("a", 3000), 0)).IsAccepted);
-        Assert.Equal(OutcomeCode.InvalidConfiguration, node.Do(new PatchConfig(Parameters("b", 3000), 0)).Code);
+        Assert.True(node.Do(new PatchConfig(Parameters("a", 2000), 0)).IsAccepted);
+        Assert.Equal(OutcomeCode.InvalidConfiguration, node.Do(new PatchConfig(Parameters("b", 2000), 0)).Code);
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class ConfigChangeTests
     public async Task Refusal_of_many_values_is_bounded()
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
-        var (status, text) = await api.SendAsync("PATCH", "/config", Parameters("a", 4000, "[]"));
+        var (status, text) = await api.SendAsync("PATCH", "/config", Parameters("a", 2000, "[]"));
         Assert.Equal(400, status);
         Assert.InRange(text.Length, 1, 17_000);
     }

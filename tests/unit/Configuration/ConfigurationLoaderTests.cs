@@ -441,7 +441,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
     {
         List<ConfigurationProblem> problems = [];
         Assert.Null(ConfigurationFiles.Read("/dev/zero", problems));
-        Assert.Contains("16 MiB", Assert.Single(problems).ToString());
+        Assert.Contains("4 MiB", Assert.Single(problems).ToString());
         // As many values as no configuration has.
         problems.Clear();
         Assert.Null(ConfigurationFiles.Parse("{\"a\": [" + string.Join(",", Enumerable.Repeat("1", ConfigurationFiles.MaxValues)) + "]}", "a.json", problems));

@@ -88,7 +88,7 @@ public sealed class FileInputTests : IDisposable
     {
         string text = $"a: &a {new string('x', 100_000)}\nb: [{string.Join(", ", Enumerable.Repeat("*a", 200))}]";
         Assert.Null(ConfigurationFiles.Parse(text, "a.yml", problems));
-        Assert.Contains("16 MiB", Assert.Single(problems).Message);
+        Assert.Contains("4 MiB", Assert.Single(problems).Message);
     }
 
     [Fact]
