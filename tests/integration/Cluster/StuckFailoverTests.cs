@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Npgsql;
 using Npgsql.Replication;
 using Npgsql.Replication.TestDecoding;
+using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 using Xunit.Abstractions;
@@ -135,7 +136,12 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
         // The promotion cannot create the first segment of the new timeline, and ends with a FATAL error.
         await cluster.CaughtUpAsync();
         foreach (TestNode standby in standbys)
-            File.SetUnixFileMode(Path.Combine(standby.DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        {
+            // A member whose disk probe cannot create its file reports a disk failure, and is never promoted.
+            string wal = Path.Combine(standby.DataDirectory, "pg_wal");
+            await Wait.UntilAsync($"the first disk probe of {standby.Name}", () => File.Exists(Path.Combine(wal, DiskProbe.FileName)));
+            File.SetUnixFileMode(wal, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        }
 
         old.Crash();
         foreach (TestNode standby in standbys)
@@ -148,7 +154,6 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
         File.SetUnixFileMode(Path.Combine(repaired.DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         await CommitsAsync(cluster, old, "the repair of one standby");
         Assert.Same(repaired, await cluster.PrimaryAsync());
-        File.SetUnixFileMode(Path.Combine(standbys[0].DataDirectory, "pg_wal"), UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
     });
 
     private static Task EveryNodeHasAsync(TestCluster cluster, string name, string value) => Wait.UntilAsync($"{name} on every node", async () =>

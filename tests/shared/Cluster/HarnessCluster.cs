@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 
 namespace Patroni.Raft.Tests.Shared;
@@ -115,6 +116,13 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
         }
         catch (IOException)
         {
+            return false;
+        }
+        catch (UnauthorizedAccessException)
+        {
+            // A failed scenario can leave a directory read-only. An error here would hide that failure.
+            using var chmod = Process.Start("chmod", ["-R", "u+rwX", directory]);
+            chmod.WaitForExit();
             return false;
         }
     }, 30);
