@@ -13,6 +13,9 @@ namespace Patroni.Raft.Postgres.Status;
 /// </summary>
 public static class PortKnock
 {
+    // From linux/tcp.h: TCP_INFO, TCP_QUICKACK, and the offset of tcpi_segs_out.
+    private const int TcpInfo = 11, TcpQuickAck = 12, SegmentsOutOffset = 136;
+
     /// <summary>The address at which the local server listens now. This reads the data directory.</summary>
     public static PostgresAddress LocalAddress(PostgresSettings settings) => LocalServer.RunningAddress(settings, settings.Superuser);
 
@@ -42,7 +45,14 @@ public static class PortKnock
         try
         {
             using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Unspecified);
+            bool delaysAck = !awaitsBackend && endpoint is IPEndPoint && TryDelayAck(socket);
             await socket.ConnectAsync(endpoint, timeout.Token);
+            if (delaysAck && HasSentOnlySyn(socket))
+            {
+                // A reset in place of the handshake's last ACK: the postmaster never sees the connection, and forks no backend.
+                socket.Close(timeout: 0);
+                return PortAnswer.Answered;
+            }
             socket.Shutdown(SocketShutdown.Send);
             if (awaitsBackend) await socket.ReceiveAsync(new byte[1], timeout.Token);
             return PortAnswer.Answered;
@@ -62,6 +72,27 @@ public static class PortKnock
                 _ => PortAnswer.Answered,
             };
         }
+    }
+
+    private static bool TryDelayAck(Socket socket)
+    {
+        try
+        {
+            socket.SetRawSocketOption((int)ProtocolType.Tcp, TcpQuickAck, new byte[sizeof(int)]);
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Linux sends the delayed ACK after 200 ms. PostgreSQL would log a reset that follows it.</summary>
+    private static bool HasSentOnlySyn(Socket socket)
+    {
+        Span<byte> info = stackalloc byte[SegmentsOutOffset + sizeof(int)];
+        return socket.GetRawSocketOption((int)ProtocolType.Tcp, TcpInfo, info) == info.Length
+            && BitConverter.ToInt32(info[SegmentsOutOffset..]) == 1;
     }
 
     /// <summary>The processor time that the postmaster has used, in clock ticks; null when it cannot be read.</summary>
