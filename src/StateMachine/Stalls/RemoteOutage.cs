@@ -13,6 +13,9 @@ namespace Patroni.Raft.StateMachine.Stalls;
 /// <param name="SinceMs">Since when that has been true, CLOCK_BOOTTIME milliseconds.</param>
 public sealed record RemoteOutage(Epoch Epoch, NodeName Candidate, long SinceMs)
 {
+    /// <summary>The default <c>tcp_user_timeout</c> of a standby leader's connection.</summary>
+    private const long ReceiverTimeoutMs = 5_000;
+
     /// <summary>What the standby leader knows after one turn; null on other members and while it is not the only one that is cut off.</summary>
     internal static RemoteOutage? Observe(RemoteOutage? known, NodeView world)
     {
@@ -42,5 +45,11 @@ public sealed record RemoteOutage(Epoch Epoch, NodeName Candidate, long SinceMs)
     }
 
     /// <summary>Whether the standby leader has waited long enough, and gives its leadership to <see cref="Candidate"/>.</summary>
-    internal bool IsOver(NodeView view) => view.NowMs - SinceMs >= StallRules.LimitMs(view) && StallRules.WhyNothingIsDone(view) is null;
+    internal bool IsOver(NodeView view)
+    {
+        long limitMs = StallRules.LimitMs(view);
+        // The time that the WAL receiver needed to notice the silence counts towards the timeout.
+        long silentMs = Math.Clamp(SinceMs - view.WalArrivedAtMs, 0, Math.Min(ReceiverTimeoutMs, limitMs / 3));
+        return view.NowMs - SinceMs + silentMs >= limitMs && StallRules.WhyNothingIsDone(view) is null;
+    }
 }

@@ -15,7 +15,7 @@ public sealed class RemoteOutageTests
     private static readonly StandbyServer CutOff = new(new(1), new(2000), new(2000), RemotePrimary.Name, false, []);
     private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
     private RemoteOutage? outage;
-    private long nowMs = 100_000;
+    private long nowMs = 100_000, walArrivedAtMs = 101_000;
 
     public RemoteOutageTests()
     {
@@ -38,6 +38,7 @@ public sealed class RemoteOutageTests
         {
             nowMs += 1000;
             view = TestCluster.Marked(TestCluster.Holding(cluster.View(A, server) with { NowMs = nowMs, LeaseAtMs = nowMs })) with { MayBeWritable = false };
+            view = view with { WalArrivedAtMs = walArrivedAtMs };
             outage = RemoteOutage.Observe(outage, view);
         }
         return NodeDecisions.Decide(view! with { RemoteOutage = outage });
@@ -51,6 +52,14 @@ public sealed class RemoteOutageTests
         Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(After(5, CutOff).Effects));
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(After(0, new ServerStopped()).Effects)).Command;
         Assert.Equal((VacancyReason.Stalled, C), (release.Reason, release.Candidate));
+    }
+
+    [Fact]
+    public void Up_to_five_seconds_without_wal_before_the_detection_count_towards_the_timeout()
+    {
+        walArrivedAtMs = 1;
+        Assert.Equal("standby.cut-off", After(9, CutOff).Rule.Id);
+        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(After(0, CutOff).Effects));
     }
 
     [Fact]
