@@ -153,7 +153,9 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
         long since = Ledger.Now;
         await Task.Delay(length);
         TimeSpan outage = await client.OutageAsync(since);
-        Assert.Equal(0, await primary.SqlAsync<long>("SELECT count(*) FROM pg_stat_replication"));
+        // The primary lists a lost standby until wal_sender_timeout.
+        foreach (ChaosNode standby in Standbys)
+            Assert.Equal(0, await standby.SqlAsync<long>("SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'"));
         cluster.Network.Heal();
         return $"no standby was connected, and commits were at most {outage.TotalSeconds:F1} s apart";
     }
