@@ -7,7 +7,7 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>Settings and sessions of the user neither keep a failover from finishing nor stop commits.</summary>
 public sealed class FinishedFailoverTests
 {
-    private static readonly ClusterOptions OneStandby = new() { Witness = true };
+    private static readonly ClusterOptions OneStandby = new() { DataNodes = 2, Witness = true };
 
     [Fact]
     public Task Standby_whose_replay_is_blocked_by_a_query_is_promoted_whatever_the_session_defaults() => TestCluster.RunAsync(OneStandby, async cluster =>

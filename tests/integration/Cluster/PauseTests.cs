@@ -53,11 +53,16 @@ public sealed class PauseTests(SharedCluster shared)
         await cluster.PauseAsync(true);
         ProcessControl.Signal(node.PostmasterId(), ProcessControl.SigInt);
         await Wait.UntilAsync("PostgreSQL to stop", () => node.PostgresProcesses.Count == 0);
+        // The agent inspects the directory after the stop, and would write an incarnation file into the new directory.
+        await Wait.UntilAsync("the agent to report the stop",
+            async () => (string?)(await node.GetAsync("/patroni")).Json?["state"] is "stopped" or "crashed");
         await Shell.MustAsync("mv", node.DataDirectory, backup);
         await Shell.MustAsync("mkdir", "-m", "700", node.DataDirectory);
 
         // Like the receiving rsync: in the data directory, without a terminal, and without the limit that marks the children of an agent.
-        string[] command = ["prlimit", "--locks=unlimited:", "sh", "-c", "read -r _ && cp -a \"$0/.\" . && echo copied && read -r _", backup];
+        // pg_control is restored last, because the agent inspects the directory as soon as that file appears.
+        const string Restore = "mv \"$0/global/pg_control\" \"$0.control\" && cp -a \"$0/.\" . && mv \"$0.control\" global/pg_control";
+        string[] command = ["prlimit", "--locks=unlimited:", "sh", "-c", $"read -r _ && {Restore} && echo copied && read -r _", backup];
         using Process copy = Process.Start(
             new ProcessStartInfo("setsid", command) { WorkingDirectory = node.DataDirectory, RedirectStandardInput = true, RedirectStandardOutput = true })!;
         // The next agent finds an empty directory with the operator's shell in it.

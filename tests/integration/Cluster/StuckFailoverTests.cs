@@ -105,8 +105,8 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
         await File.WriteAllTextAsync(Path.Combine(archive, "00000002.history"), $"1\t{fork}\tno recovery target specified\n");
 
         // A standby that loses its connection copies the file into its pg_wal.
-        await old.SqlAsync("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication");
         int postmaster = standby.PostmasterId();
+        await old.SqlAsync("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_replication");
         await Wait.UntilAsync("the standby to be restarted on the recorded timeline", async () =>
             await standby.TrySqlAsync("SHOW recovery_target_timeline") is "1" && standby.PostmasterId() != postmaster);
         await cluster.WholeAsync();
