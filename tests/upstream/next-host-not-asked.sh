@@ -35,7 +35,7 @@ connect() {
 asked() { grep -c 'connection received' "$base/b.log" || true; }
 
 # Debian's packages of that version, unpacked with their own libraries; nothing is installed.
-bin=$("$here/../packaging/test-postgres" 15 "$work/pg15")
+bin=$("$here/../../packaging/test-postgres" 15 "$work/pg15")
 as "$bin/psql" --version
 haproxy -v | head -n 1
 as "$bin/initdb" -D b -U postgres -A trust -N >/dev/null

@@ -30,7 +30,7 @@ until_true() { for _ in $(seq 1200); do [ "$(sql "$1" 2>/dev/null || true)" = t 
 commit() { if as timeout "$1" "$bin/psql" -h "$base" -p 5432 -U postgres -d postgres -qAtc 'INSERT INTO t VALUES (1)' 2>/dev/null; then echo acknowledged; else echo waits; fi; }
 
 # Debian's packages of that version, unpacked with their own libraries; nothing is installed.
-bin=$("$here/../packaging/test-postgres" 15 "$work/pg15")
+bin=$("$here/../../packaging/test-postgres" 15 "$work/pg15")
 as "$bin/postgres" --version
 as "$bin/initdb" -D a -U postgres -A trust -N >/dev/null
 as "$bin/pg_ctl" -D a -l a.log -w -t 300 -o "-p 5432 -k $base -h ''" start >/dev/null

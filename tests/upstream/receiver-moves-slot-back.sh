@@ -29,7 +29,7 @@ slot() { sql 'SELECT restart_lsn FROM pg_replication_slots'; }
 receive() { as "$bin/pg_receivewal" -h "$base" -p 5432 -U postgres -D archive --slot s --endpos "$1" 2>/dev/null; }
 
 # Debian's packages of that version, unpacked with their own libraries; nothing is installed.
-bin=$("$here/../packaging/test-postgres" 15 "$work/pg15")
+bin=$("$here/../../packaging/test-postgres" 15 "$work/pg15")
 as "$bin/postgres" --version
 as "$bin/initdb" -D a -U postgres -A trust -N --wal-segsize=1 >/dev/null
 echo 'wal_keep_size = 200MB' | as tee -a a/postgresql.conf >/dev/null

@@ -29,7 +29,7 @@ until_true() { for _ in $(seq 1200); do [ "$(sql "$1" 2>/dev/null || true)" = t 
 # Prints how the standby gets its WAL in the end, and the state of its slot.
 try() {
   # Debian's packages of that version, unpacked with their own libraries; nothing is installed.
-  bin=$("$here/../packaging/test-postgres" "$1" "$work/pg$1") base=$work/w/$1
+  bin=$("$here/../../packaging/test-postgres" "$1" "$work/pg$1") base=$work/w/$1
   as "$bin/postgres" --version
   as mkdir -p "$base/archive"
   as "$bin/initdb" -D "$base/a" -U postgres -A trust -N --wal-segsize=1 >/dev/null

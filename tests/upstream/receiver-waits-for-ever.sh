@@ -28,7 +28,7 @@ start() { as "$bin/pg_ctl" -D "$1" -l "$1.log" -w -t 300 -o "-p $2 -k $base -h '
 logged() { for _ in $(seq 600); do grep -q "$1" "$base/a.log" && return; sleep 0.1; done; echo "not in the log: $1" >&2; exit 2; }
 
 # Debian's packages of that version, unpacked with their own libraries; nothing is installed.
-bin=$("$here/../packaging/test-postgres" 15 "$work/pg15")
+bin=$("$here/../../packaging/test-postgres" 15 "$work/pg15")
 as "$bin/postgres" --version
 as "$bin/initdb" -D a -U postgres -A trust -N >/dev/null
 as cp -r a b

@@ -25,7 +25,7 @@ trap end EXIT
 sql() { as "$bin/psql" -h "$base" -p "$1" -U postgres -qAtc "$2"; }
 
 # Debian's packages, unpacked; nothing is installed.
-bin=$("$here/../packaging/test-postgres" 15 "$work/pg15")
+bin=$("$here/../../packaging/test-postgres" 15 "$work/pg15")
 (cd "$work/tool" && apt-get -q download 'pgbackrest=2.45-1*' >/dev/null 2>&1 && dpkg-deb -x pgbackrest_*.deb .) || { echo 'pgBackRest 2.45 cannot be had here' >&2; exit 2; }
 tool=$work/tool/usr/bin/pgbackrest
 "$tool" version
