@@ -43,13 +43,13 @@ public sealed record ActionAttempts(ImmutableSortedDictionary<ActionKind, Failed
         // The very next thing that had to be done was to start it again: nobody had stopped it.
         bool again = start && Started is { } before && before.Kind == ended.Kind && ended.EndedMs - before.EndedMs < SettledMs;
         ActionAttempts next = again
-            ? Note(ended, "PostgreSQL ended by itself soon after it had started; its log says why")
+            ? Note(ended, "PostgreSQL exited shortly after it started; see the PostgreSQL log")
             : this with { Failed = Failed.Remove(ended.Kind) };
         // A promotion is repeated under one epoch only if PostgreSQL ended before the promotion was recorded.
         if (ended.Kind == ActionKind.Promote)
         {
             if (Promoted is { } last && ended.EndedMs - last.EndedMs < SettledMs)
-                next = last.Context == ended.Context ? Note(ended, "PostgreSQL ended by itself right after its promotion; its log says why") : this;
+                next = last.Context == ended.Context ? Note(ended, "PostgreSQL exited right after its promotion; see the PostgreSQL log") : this;
             next = next with { Promoted = ended };
         }
         // A server that came up, or a whole copy, leaves behind what stood in its way.

@@ -56,27 +56,27 @@ public static class AdmissionRules
         Peer own = applicant.Peer;
         if (applicant.Scope != scope)
             return Refuse("join.other-cluster",
-                $"this is the cluster {scope}, and {own.Name} belongs to {applicant.Scope}; give it raft.join addresses of its own cluster");
+                $"{own.Name} has scope {applicant.Scope}, but tried to join cluster {scope}; correct scope or raft.join on {own.Name}");
         if (RegistrationRules.Of(state, own.Name, own.RaftAddress, own.Kind) is { } refusal) return Refuse(refusal.Rule, refusal.Reason);
         if (voters.Any(voter => voter.Address == own.RaftAddress))
         {
             return applicant.KnowsGroup
-                ? Wait("join.added", $"{own.RaftAddress} is a voter already, and hears of that with the log")
+                ? Wait("join.added", $"{own.RaftAddress} is already a voter and is waiting to receive the Raft log")
                 // What the lost log had acknowledged must not be outvoted by an empty one.
-                : Refuse("join.directory-lost", $"{own.Name} at {own.RaftAddress} is a voter already, and its Raft directory is empty: it was lost. "
-                    + $"Run `patroni-raft raft remove {own.Name}` on another node; then this node joins by itself");
+                : Refuse("join.directory-lost", $"{own.Name} at {own.RaftAddress} is already a voter, but its Raft directory is empty, so its Raft log was lost. "
+                    + $"Run `patroni-raft raft remove {own.Name}` on another node; this node then joins automatically");
         }
         // Its agent would end as soon as it was a voter, and the next failure would cost the quorum.
         if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier)
-            return Refuse("join.other-data", $"system ID mismatch: the data directory of {own.Name} belongs to system {applicant.SystemIdentifier}, and the "
-                + $"cluster is {state.SystemIdentifier}; point data_dir elsewhere, or move the directory away");
+            return Refuse("join.other-data", $"system ID mismatch: the data directory of {own.Name} has system identifier {applicant.SystemIdentifier}, but the "
+                + $"cluster has {state.SystemIdentifier}; correct postgresql.data_dir, or move the directory away");
         foreach (VoterContact voter in voters)
         {
             Peer? known = state.Peers.Values.FirstOrDefault(peer => peer.RaftAddress == voter.Address);
-            if (known is null) return Wait("join.one-at-a-time", $"{voter.Address} was added before and has not registered yet; one node is added at a time");
+            if (known is null) return Wait("join.one-at-a-time", $"the new voter {voter.Address} has not registered yet; nodes are added one at a time");
             if (voter.SilentMs is not { } silent || silent > SilenceMs)
                 return Wait("join.silent-voter",
-                    $"the voter {known.Name} at {voter.Address} does not answer, and one more would make the group need more votes; start it, or run "
+                    $"the voter {known.Name} at {voter.Address} does not respond, so adding a voter would put the quorum at risk; start {known.Name}, or run "
                         + $"`patroni-raft raft remove {known.Name}`");
         }
         return new(AdmissionVerdict.Add, "join.add", "");
@@ -87,7 +87,7 @@ public static class AdmissionRules
     /// <param name="name">Who answered; null when it does not say.</param>
     public static Admission? OfAnswer(Applicant applicant, string? name) => name is null || name == applicant.Peer.Name.Value
         ? null
-        : Refuse("join.other-node", $"at {applicant.Peer.RaftAddress} answers {name}, not {applicant.Peer.Name}; raft.self_addr must lead to the node itself");
+        : Refuse("join.other-node", $"the node at {applicant.Peer.RaftAddress} is {name}, not {applicant.Peer.Name}; set raft.self_addr to the joining node's own address");
 
     private static Admission Refuse(string rule, string reason) => new(AdmissionVerdict.Refuse, rule, reason);
 

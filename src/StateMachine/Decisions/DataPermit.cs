@@ -39,9 +39,9 @@ public sealed class DataPermit
     /// <exception cref="InvalidOperationException">The permit does not cover it.</exception>
     public void Require(DataTreatment treatment, Incarnation found)
     {
-        if (treatment != Treatment) throw new InvalidOperationException($"The data directory is kept: the permit is for {Treatment}, not for {treatment}.");
+        if (treatment != Treatment) throw new InvalidOperationException($"The data directory is kept: the agent approved the operation {Treatment}, not {treatment}.");
         if (Incarnation != Incarnation.None && found != Incarnation)
-            throw new InvalidOperationException("The data directory is kept: its content was replaced after the agent had judged it.");
+            throw new InvalidOperationException("The data directory is kept: its content was replaced after the agent had checked it.");
     }
 
     /// <inheritdoc/>

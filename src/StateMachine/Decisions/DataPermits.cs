@@ -67,11 +67,11 @@ public static class DataPermits
         };
         if (isExplained && defect == DataDefect.OwnLeftovers) return Grant(DataTreatment.Remove);
         if (isExplained && canRewind && traits.UsePgRewind && !replacesAfterFailure) return Grant(DataTreatment.Rewind);
-        if (view.State.IsStandbyCluster) return new DataVerdict.Kept("pg_rewind cannot be used here");
+        if (view.State.IsStandbyCluster) return new DataVerdict.Kept("pg_rewind cannot be used on this member");
 
         bool mayRemove = replacesAfterFailure || (traits.RemoveDataOnDivergedTimelines && !(canRewind && traits.UsePgRewind));
         if (canRewind && !traits.UsePgRewind && !mayRemove)
-            return new DataVerdict.Kept("use_pg_rewind is off and remove_data_directory_on_diverged_timelines too");
+            return new DataVerdict.Kept("use_pg_rewind and remove_data_directory_on_diverged_timelines are both off");
         // Below this feature level the log cannot keep two members from removing their data at the same time.
         if (!isExplained || !mayRemove || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel) return Grant(DataTreatment.SetAside);
         NodeName? holder = view.State.Recloning?.Name;

@@ -72,16 +72,16 @@ public sealed record DirectoryOwnership
     public string? Problem => Neighbour ?? Owner switch
     {
         DirectoryOwner.Own => null,
-        DirectoryOwner.Unknown => "whether another host uses the data directory is not known yet",
+        DirectoryOwner.Unknown => "the agent has not yet checked whether another host uses the data directory",
         DirectoryOwner.Watched =>
-            $"the data directory was used by {Other!.Who}; nothing is done until its sign of life stands still for {StandstillMs / 1000} s",
+            $"the data directory was last used by {Other!.Who}; waiting until that node has written no heartbeat for {StandstillMs / 1000} s",
         _ => Taken,
     };
 
     /// <summary>Why what runs on the directory must stop; null when it may go on.</summary>
     public string? Taken => Owner != DirectoryOwner.Foreign ? null
-        : WasOwn ? $"the data directory was taken over by {Other!.Who}, while this host showed no sign of life; two servers on the same files destroy them"
-        : $"the data directory is in use by {Other!.Who}; give every node a data directory of its own";
+        : WasOwn ? $"the data directory was taken over by {Other!.Who} while this host wrote no heartbeat; two servers would corrupt the data, so give every node its own data directory"
+        : $"the data directory is in use by {Other!.Who}; give every node its own data directory";
 
     /// <summary>Takes note of a look.</summary>
     /// <param name="bootId">This boot of this machine.</param>

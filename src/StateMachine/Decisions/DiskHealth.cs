@@ -118,7 +118,7 @@ public sealed record DiskHealth
         return this with
         {
             State = DiskState.Hung,
-            Reason = $"the disk of the {Name} hangs: a small write does not end within {hungAfterMs} ms",
+            Reason = $"the disk of the {Name} hangs: a test write did not finish within {hungAfterMs} ms",
             Failures = FailuresToTrouble,
             Successes = 0,
         };
@@ -129,8 +129,8 @@ public sealed record DiskHealth
         DiskHealth failed = this with { Failures = Failures + 1, Successes = 0 };
         if (failed.Failures < FailuresToTrouble) return failed;
         return isFull
-            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: less than {neededBytes / (1024 * 1024)} MiB are left" }
-            : failed with { State = DiskState.Failing, Reason = $"the disk of the {Name} fails: {error}" };
+            ? failed with { State = DiskState.Full, Reason = $"the disk of the {Name} is full: less than {neededBytes / (1024 * 1024)} MiB is free" }
+            : failed with { State = DiskState.Failing, Reason = $"the disk of the {Name} is failing: {error}" };
     }
 }
 

@@ -93,25 +93,25 @@ public static class FailsafePromises
     /// </summary>
     private static string? WhyEnding(ClusterState state) =>
         state.Handover is { Kind: HandoverKind.Failover, ScheduledAtUnixMs: null, Candidate: { } candidate }
-            ? $"an operator asked for a failover to {candidate}"
+            ? $"an operator requested a failover to {candidate}"
             : null;
 
     private static string? Refusal(FailsafeListener listener, FailsafeQuestion question)
     {
         ClusterState state = listener.State;
-        if (question.TtlMs <= 0) return $"a promise of {question.TtlMs} ms cannot be given";
-        if (question.TtlMs > LongestMs(state)) return $"a promise of {question.TtlMs} ms cannot be given: the ttl in force is {LongestMs(state)} ms";
+        if (question.TtlMs <= 0) return $"the requested failsafe period of {question.TtlMs} ms is not valid";
+        if (question.TtlMs > LongestMs(state)) return $"the requested failsafe period of {question.TtlMs} ms exceeds the current ttl of {LongestMs(state)} ms";
         if (WhyEnding(state) is { } asked) return asked;
-        if (question.Name == listener.Self) return $"{listener.Self} cannot be asked by itself";
+        if (question.Name == listener.Self) return $"{listener.Self} cannot acknowledge its own failsafe request";
         if (listener.MayBeWritable) return "Running as a leader";
         if (Newest(listener) is var newest && newest > question.Epoch)
-            return $"epoch {question.Epoch} of {question.Name} is over: {listener.Self} knows of {newest}";
+            return $"epoch {question.Epoch} of {question.Name} is outdated: {listener.Self} has seen epoch {newest}";
         if (state.Lease is { } lease && lease.Epoch == question.Epoch && lease.Holder != question.Name)
             return $"epoch {question.Epoch} belongs to {lease.Holder}";
         if (state.Vacancy is not { } vacancy) return null;
-        if (vacancy.IsReleased && vacancy.FormerEpoch == question.Epoch) return $"epoch {question.Epoch} was given up by {question.Name}";
+        if (vacancy.IsReleased && vacancy.FormerEpoch == question.Epoch) return $"{question.Name} has released the lease of epoch {question.Epoch}";
         return vacancy.Stands.ContainsKey(listener.Self) || listener.StoodIn == vacancy.Id
-            ? $"{listener.Self} stands for election in vacancy {vacancy.Id}"
+            ? $"{listener.Self} is a candidate in leader election {vacancy.Id}"
             : null;
     }
 

@@ -25,7 +25,7 @@ public static partial class NodeDecisions
         ActionResult? ended = view.LastAction is { Kind: ActionKind.Follow } last && last.Context == ContextOf(view.State) ? last : null;
         if (ended is null && standby.AppliesLate)
         {
-            return Decision.Do(NodeRule.LeaderEndDelay, "recovery_min_apply_delay ends: what waits for it is applied before the promotion",
+            return Decision.Do(NodeRule.LeaderEndDelay, "turning off recovery_min_apply_delay to replay the delayed WAL before the promotion",
                 new RunAction(new FollowAction(standby.Upstream) { EndsDelay = true }));
         }
         // An agent that was started again does not know of a delay that it ended, only what is left to apply. Where another node can take over it does when the
@@ -34,6 +34,6 @@ public static partial class NodeDecisions
         bool hasLittle = standby.EndOfWal.IsValid && Lsn.Lag(standby.ReplayLsn, standby.EndOfWal) <= LittleWalBytes;
         return hasLittle || standby.Refused is not null || view.NowMs - Math.Max(view.ReplayedAtMs, ended?.EndedMs ?? 0) > StandstillMs
             ? null
-            : Decision.Wait(NodeRule.LeaderApplyFirst, "it is promoted when little is left of the WAL that it has to apply");
+            : Decision.Wait(NodeRule.LeaderApplyFirst, "this member won the leader election and will be promoted when it has replayed most of its remaining WAL");
     }
 }

@@ -20,25 +20,25 @@ public static partial class NodeDecisions
         bool isOurs = hold?.RequestIndex == request.RequestIndex;
         if (hold is not null && !isOurs && !ClientRules.IsOverdue(view))
             return Decision.Wait(NodeRule.SwitchoverClientsReturn,
-                $"the clients of {string.Join(", ", hold.Poolers)} have not gone on yet after the last switchover");
+                $"waiting for the poolers {string.Join(", ", hold.Poolers)} to resume after the previous switchover");
         PoolerWork work = view.Poolers;
         if (work.PreparedFor != request.RequestIndex)
             return Decision.Do(NodeRule.SwitchoverPrepare,
-                $"switching over to {candidate}: a checkpoint is written and the poolers are asked, while clients are served",
+                $"switching over to {candidate}: running a checkpoint and checking the poolers; clients are still served",
                 new PreparePoolers(request.RequestIndex));
         string problem = work.Problem.Length > 0 ? work.Problem
-            : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are named, and at most {ClientLifecycle.Capacity} can be"
+            : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are configured, but a switchover supports at most {ClientLifecycle.Capacity}"
             : "";
         if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, new Propose(new ClearHandover(request.RequestIndex, problem)));
         if (work.Ready.IsEmpty) return null;
         // An agent that was started again in the meantime asked them anew, and one that did not answer then may do so now.
         if (!isOurs || !work.Ready.All(pooler => hold!.Poolers.Contains(ApplyContext.Brief(pooler))))
-            return Decision.Do(NodeRule.SwitchoverHoldClients, $"switching over to {candidate}: clients wait in their poolers first",
+            return Decision.Do(NodeRule.SwitchoverHoldClients, $"switching over to {candidate}: recording which poolers will be paused",
                 new Propose(new HoldClients(view.Self, request.RequestIndex, Held(view, hold), [.. work.Routes.Take(ClientLifecycle.Capacity)])));
         ImmutableArray<string> asked = hold!.Poolers.RemoveAll(pooler => !work.Ready.Contains(pooler));
         return work.PausedFor == hold.Index
             ? null
-            : Decision.Do(NodeRule.SwitchoverPausePoolers, $"switching over to {candidate}: the clients of {string.Join(", ", asked)} end their transactions",
+            : Decision.Do(NodeRule.SwitchoverPausePoolers, $"switching over to {candidate}: pausing the poolers {string.Join(", ", asked)} and waiting for open transactions to finish",
                 new PausePoolers(hold with { Poolers = asked }));
     }
 
@@ -68,7 +68,7 @@ public static partial class NodeDecisions
                 || view.State.Settings.SynchronousModeStrict || view.NowMs - wentOn >= ClientRules.ForgetMs)
             return null;
         if (view.State.Vacancy is { } vacancy && (vacancy.Candidate is null || IsAsked(view))) return null;
-        return Decision.Wait(NodeRule.SwitchoverStayDown, "PostgreSQL stays stopped until the clients of the poolers have gone on with the next primary");
+        return Decision.Wait(NodeRule.SwitchoverStayDown, "PostgreSQL stays stopped until the poolers have resumed on the new primary");
     }
 
     /// <summary>Whether only poolers are left that were cut off before the stop. They may be so for days, and must keep no standby down.</summary>

@@ -24,10 +24,10 @@ public static partial class NodeDecisions
         if (remote is not null && !isOther && (remote.Timeline > timeline || remote.SystemIdentifier != end.SystemIdentifier)) return null;
         Decision decision = isOther
             ? Decision.Wait(NodeRule.StandbyDiverged,
-                $"the other site has WAL of timeline {timeline} to {there}, and what was acknowledged here ends at {end.ShutdownLsn}: it followed a promotion "
-                    + $"that this cluster has lost. Set that site up anew")
+                $"the remote cluster has WAL of timeline {timeline} up to {there}, but this cluster's commits end at {end.ShutdownLsn}: the remote cluster followed a promotion "
+                    + "that this cluster lost. Rebuild the remote cluster from this cluster")
             : Decision.Wait(NodeRule.StandbyNotStreaming,
-                $"timeline {timeline} may have been made twice here: the other site is followed when it has been promoted to a newer one");
+                $"not streaming until the remote cluster is promoted to a newer timeline, because this cluster may have created timeline {timeline} twice");
         return remote is not null && view.NowMs - remote.SeenMs < RemoteLookMs ? decision : decision with { Effects = [new LookAtRemote()] };
     }
 

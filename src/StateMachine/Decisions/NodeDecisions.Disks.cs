@@ -17,12 +17,12 @@ public static partial class NodeDecisions
         {
             if (view.Server is ServerStopped) return Release(view, lease, VacancyReason.DiskTrouble, reason);
             return view.Disks.Hangs
-                ? Decision.Do(NodeRule.DiskFence, $"{reason}; PostgreSQL is killed, because a clean stop would hang too", new Fence())
-                : Decision.Do(NodeRule.DiskStop, $"{reason}; PostgreSQL stops, so that a healthy node takes over", new RunAction(new StopAction(true)));
+                ? Decision.Do(NodeRule.DiskFence, $"{reason}; killing PostgreSQL, because a clean shutdown would also hang", new Fence())
+                : Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL so that a healthy member can take over", new RunAction(new StopAction(true)));
         }
         // A Raft leader that cannot write keeps its followers waiting; without the process they elect another.
         if (view.Disks.Raft.State == DiskState.Hung && !(view.MayBeWritable && view.Server is not ServerStopped))
-            return Decision.Do(NodeRule.DiskEnd, $"{reason}; the agent ends, so that it does not hold up the Raft group", new EndAgent(true));
+            return Decision.Do(NodeRule.DiskEnd, $"{reason}; the agent exits so that it does not block the Raft group", new EndAgent(true));
         return null;
     }
 

@@ -16,18 +16,18 @@ public static partial class NodeDecisions
         {
             bool mayLead = priority > 0, couldLead = stand.FailoverPriority > 0;
             if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
-                return Decision.Do(NodeRule.ElectionWithdraw, "what this node stood with is no longer true",
-                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "its WAL is not what it stood with")));
+                return Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
+                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member's WAL changed after it became a candidate")));
             bool isStandby = view.Server is StandbyServer { LowLimits: "" } || EndWithoutSql(view)?.Lsn == stand.EndOfWal;
             return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
                 && !view.Disks.IsTroubled && mayLead == couldLead
-                ? Decision.Wait(NodeRule.ElectionStood, $"stood for election with {stand.EndOfWal}; waiting for the others")
-                : Decision.Do(NodeRule.ElectionWithdraw, "what this node stood with is no longer true",
+                ? Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election")
+                : Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
                     new Propose(new WithdrawFromElection(vacancy.Id, view.Self,
                         view.Disks.IsTroubled ? view.Disks.Reason
                         : view.Server is StandbyServer { LowLimits.Length: > 0 } low ? WhyReplayWaits(low)
-                        : mayLead == couldLead ? "its PostgreSQL is no longer a running standby"
-                        : mayLead ? "it may lead now" : WhyUnprotected(view) ?? "nofailover is set")));
+                        : mayLead == couldLead ? "PostgreSQL is no longer running as a standby"
+                        : mayLead ? "the member has become eligible for promotion" : WhyUnprotected(view) ?? "nofailover is set")));
         }
         if (WhyDecline(view) is { } reason) return RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason);
         if (!IsAsked(view) && WhyPromotionWaits(view) is { } failure)
@@ -37,10 +37,10 @@ public static partial class NodeDecisions
         }
         if (IsPromised(view))
             return Decision.Wait(NodeRule.FailsafePromised,
-                $"{view.Promise!.Holder} was promised that nobody stands while it is primary without quorum; the replica stays as it is");
+                $"failsafe mode: this replica confirmed {view.Promise!.Holder} as primary and cannot be a candidate until that acknowledgement expires");
         if (view.State.Settings.Pause && vacancy.Candidate != view.Self
             && !(vacancy.Candidate is not null && IsAsked(view) && view.Server is StandbyServer { LowLimits: "" }))
-            return Decision.Wait(NodeRule.PauseNoElection, "automatic failover is paused");
+            return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
 
         if (RaceBackoff(view, vacancy) is { } backoff) return backoff;
 
@@ -52,44 +52,44 @@ public static partial class NodeDecisions
             case ServerStopped when TooSoonHere(view, ActionKind.StartStandby):
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
             case ServerStopped:
-                return Decision.Do(NodeRule.ElectionRecover, "PostgreSQL recovers as a standby, so that the end of its WAL is known",
+                return Decision.Do(NodeRule.ElectionRecover, "starting PostgreSQL as a standby to find its last WAL position for the leader election",
                     new RunAction(new StartStandbyAction(null)));
             // It would end in its promotion. Every standby of the same primary waits like this one: each restarts itself, or nobody could be elected.
             case StandbyServer { LowLimits.Length: > 0 } low:
                 return TooSoon(view, ActionKind.Restart)
                     ? DeclineOnce(view, vacancy, $"{WhyReplayWaits(low)}, and the restart failed: {AttemptsOf(view, ActionKind.Restart)!.Reason}")
-                    : Decision.Do(NodeRule.ElectionLowLimits, $"{WhyReplayWaits(low)}; PostgreSQL is restarted with the primary's values before it stands",
+                    : Decision.Do(NodeRule.ElectionLowLimits, $"{WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the leader election",
                         new RunAction(new RestartAction(null, null)));
             // What it receives after it has stood could still be acknowledged, and whoever wins by what it stood with would not have it.
             case StandbyServer { Upstream: { } upstream } when FailedHere(view, ActionKind.Follow) && MayFormerWrite(view, vacancy):
                 return TooSoonHere(view, ActionKind.Follow)
                     ? Decision.Wait(NodeRule.PledgeDetachFailed,
-                        $"the former lease may still run, and replication from {upstream} could not be disconnected: {WhyLater(view, ActionKind.Follow)}")
-                    : Detach(NodeRule.ElectionDetach, $"replication from {upstream} is disconnected before it stands: the former lease may still run");
+                        $"not a candidate yet: the previous leader's lease may still be valid, and disconnecting from {upstream} failed: {WhyLater(view, ActionKind.Follow)}")
+                    : Detach(NodeRule.ElectionDetach, $"disconnecting replication from {upstream} before the leader election, because the previous leader's lease may still be valid");
             case StandbyServer { Upstream: not null } when !FailedHere(view, ActionKind.Follow):
                 // The winner, or a former winner that comes back, may be promoted under the timeline number that the next one takes too.
                 return Detach(NodeRule.ElectionDetach,
-                    "replication is disconnected before it stands, so that nothing comes from a promotion that the log does not know of");
+                    "disconnecting replication before the leader election, to avoid receiving WAL from an unrecorded promotion");
             case StandbyServer when view.SeenBeforeVacancy:
-                return Decision.Wait(NodeRule.ElectionLookAgain, "PostgreSQL is looked at once more: the last WAL of the former primary came with its stop");
+                return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
             case StandbyServer server when EndToStandWith(view.State, server) is { IsValid: true } end:
                 var data = (PresentData)view.Data;
-                return Decision.Do(NodeRule.ElectionStand, $"stands for election with timeline {server.Timeline} and {end}",
+                return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end, ReplayLsn: default, priority,
                         server.History)
                     { Continuity = ContinuityOf(view) }));
             case StandbyServer:
-                return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "the end of the local WAL is not known yet; recovery goes on");
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "PostgreSQL is still replaying WAL, so its last WAL position is not known yet");
             case ServerStarting starting:
                 return StandWithoutSql(view, vacancy, starting, priority);
             default:
-                return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready to stand for election");
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
         }
     }
 
     /// <summary>A member whose promotion failed stays out of elections for a while, so that slower candidates get their turn.</summary>
     private static string? WhyPromotionWaits(NodeView view) =>
-        TooSoon(view, ActionKind.Promote) ? $"its last promotion failed: {WhyLater(view, ActionKind.Promote)}" : null;
+        TooSoon(view, ActionKind.Promote) ? $"the last promotion of this member failed: {WhyLater(view, ActionKind.Promote)}" : null;
 
     private static DataContinuity ContinuityOf(NodeView view) =>
         view.MissingWal is not null ? DataContinuity.Reverted
@@ -124,20 +124,20 @@ public static partial class NodeDecisions
         long leftMs = view.VacancyAtMs + settings.PrimaryRaceBackoffMs - view.NowMs;
         bool advancing = view.Server is StandbyServer { IsStreaming: true } && view.NowMs - view.WalArrivedAtMs <= settings.LoopWaitMs;
         return leftMs > 0 && (advancing || leftMs > settings.PrimaryRaceBackoffMs - settings.LoopWaitMs)
-            ? Decision.Wait(NodeRule.ElectionRaceBackoff, $"WAL of the former primary may still arrive; primary_race_backoff lets it have {leftMs} ms more")
+            ? Decision.Wait(NodeRule.ElectionRaceBackoff, $"waiting another {leftMs} ms (primary_race_backoff), because WAL from the previous primary may still arrive")
             : null;
     }
 
     private static string? WhyDecline(NodeView view) => view.Data switch
     {
-        NoData => "it has no data",
-        UnfinishedData unfinished => $"{unfinished.Work} of its data was interrupted",
+        NoData => "the data directory is empty",
+        UnfinishedData unfinished => $"the data directory is incomplete: the {unfinished.Work} operation was interrupted",
         UnusableData unusable => unusable.Reason,
         _ when view.Disks.IsTroubled => view.Disks.Reason,
         _ when view.Traits.FailoverPriority <= 0 && !IsAsked(view) => "nofailover is set",
-        _ when IsOutsideLineage(view) => "its last promotion is not in the recorded lineage; it must be cloned anew",
-        _ when UnknownOrigin(view) is { } unknown => $"{unknown}; it must be cloned anew from a leader",
-        _ when view.BadRecord is { } bad => $"{bad}; it must be cloned anew from a leader",
+        _ when IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
+        _ when UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
+        _ when view.BadRecord is { } bad => $"{bad}; the member must be re-cloned from a leader",
         _ => IsAsked(view) ? null : WhyUnprotected(view),
     };
 

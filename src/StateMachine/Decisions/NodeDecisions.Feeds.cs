@@ -20,7 +20,7 @@ public static partial class NodeDecisions
         ImmutableArray<string> missing = FeedSlots.Uncopied(view);
         if (missing.IsEmpty || IsTurnOfAnother(view, leader)) return null;
         return LeaveSetFirst(view,
-            Decision.Do(NodeRule.FollowCopySlots, $"logical slots are copied from {leader} ({string.Join(", ", missing)}), for which PostgreSQL is restarted",
+            Decision.Do(NodeRule.FollowCopySlots, $"restarting PostgreSQL to copy logical slots from {leader} ({string.Join(", ", missing)})",
             new RunAction(new CopySlotsAction(leader, missing, upstream))));
     }
 

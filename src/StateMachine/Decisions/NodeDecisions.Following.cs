@@ -19,13 +19,13 @@ public static partial class NodeDecisions
         if (view.State.Leadership is not Led led)
         {
             return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)
-                ? Detach(NodeRule.FollowDetach, $"{lease.Holder} is not promoted yet; nothing is streamed that the log does not know of")
+                ? Detach(NodeRule.FollowDetach, $"disconnecting replication until the promotion of {lease.Holder} is recorded")
                 : Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to be promoted");
         }
         // In pause a reverted leader keeps its lease. Streaming restarts at the beginning of a segment, so its WAL would overwrite the complete copy here.
         if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true } or { HighWater.IsOverwritten: true })
         {
-            string reason = $"the data of {lease.Holder} went back in time; nothing is streamed or copied from it";
+            string reason = $"not streaming or cloning from {lease.Holder}, because the data of {lease.Holder} was reverted to an older state";
             return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)
                 ? Detach(NodeRule.FollowDetach, reason)
                 : Decision.Wait(NodeRule.FollowWait, reason);
@@ -34,11 +34,11 @@ public static partial class NodeDecisions
         {
             case PresentData when IsOutsideLineage(view):
                 return Repair(view, led, DataDefect.SupersededPromotion,
-                    "its last promotion is not in the recorded lineage, and no tool can tell its history from the leader's");
+                    "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence");
             case UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: { } why }:
                 return Repair(view, led, DataDefect.OwnLeftovers, why);
             case UnfinishedData { Work: UnfinishedWork.Rewind }:
-                return Diverged(view, led, "an interrupted pg_rewind left the directory unusable");
+                return Diverged(view, led, "an interrupted pg_rewind left the data directory unusable");
             case UnfinishedData or NoData:
                 return CloneInto(view, led);
         }
@@ -46,7 +46,7 @@ public static partial class NodeDecisions
             return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (view.State.Settings.Pause && RunsAsPrimary(view.Server))
             return Decision.Wait(NodeRule.PauseParallelPrimary,
-                $"PostgreSQL runs as primary beside {lease.Holder}, which holds the lease; the cluster is paused and nothing is done about it");
+                $"possible split brain: PostgreSQL runs as a primary on this member, but {lease.Holder} holds the lease. The agent does not intervene while the cluster is paused; stop this PostgreSQL server");
         if (AwaitsHuman(view, lease) is { } human) return human;
         if ((WrittenHere(view, led) ?? UnknownOrigin(view) ?? ForeignOrigin(view) ?? view.BadRecord) is { } unexplained)
             return Repair(view, led, DataDefect.Unexplained, unexplained);
@@ -54,7 +54,7 @@ public static partial class NodeDecisions
         {
             ServerStopped => StartOrRepair(view, led),
             StandbyServer standby => KeepFollowing(view, led, standby),
-            _ when RunsAsPrimary(view.Server) => Decision.Do(NodeRule.FenceNoLease, "PostgreSQL is primary and this node holds no lease", new Fence()),
+            _ when RunsAsPrimary(view.Server) => Decision.Do(NodeRule.FenceNoLease, "killing PostgreSQL (automatic fencing): it runs as a primary, but this member holds no lease", new Fence()),
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting when view.Data is PresentData { IsStandby: true } data && WhenStuck(view, led, starting, data) is { } decision => decision,
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
@@ -64,20 +64,20 @@ public static partial class NodeDecisions
 
     private static Decision AwaitStart(NodeView view) => view.Server is ServerStarting starting && view.NowMs - starting.SinceMs >= LongStartMs
         ? Decision.Wait(NodeRule.FollowStartOverdue, starting.Recovery.IsIdle
-            ? "PostgreSQL is not open for SQL and waits for WAL; it may need a transaction with many subtransactions on the primary to end. See its log"
-            : "PostgreSQL has been starting for more than a minute; see its log for the progress of recovery")
+            ? "PostgreSQL does not accept connections yet and waits for WAL; a transaction with many subtransactions may have to finish on the primary first. See the PostgreSQL log"
+            : "PostgreSQL has been starting for more than a minute; see the PostgreSQL log for the progress of recovery")
         : Decision.Wait(NodeRule.FollowStarting, "waiting for PostgreSQL to start");
 
     /// <summary>Data where there are none yet, or only what an interrupted copy left.</summary>
     private static Decision CloneInto(NodeView view, Led led)
     {
         if (view.State.Settings.Pause && view.Data is NoData && !EmptiedByAgent(view))
-            return Decision.Wait(NodeRule.PauseNoStart, "there are no data here and the cluster is paused: they are copied after the resume, or by a reinit");
+            return Decision.Wait(NodeRule.PauseNoStart, "the data directory is empty and the cluster is paused; to clone this member, run patroni-raft resume or patroni-raft reinit");
         CloneAction? over = view.Data is UnfinishedData ? CloneOverData(view, PermitFor(view, DataDefect.OwnLeftovers, "a clone was interrupted")) : null;
         if (view.Data is UnfinishedData && over is null) return RemoveUnfinished(view);
         if (TooSoonHere(view, ActionKind.Clone)) return Decision.Wait(NodeRule.FollowCloneFailed, $"cloning failed: {WhyLater(view, ActionKind.Clone)}");
         NodeName source = over?.Source ?? CloneSource(view, led.Lease.Holder);
-        return Decision.Do(NodeRule.FollowClone, $"cloning from {source}{(over is null ? "" : ", over what is there")}",
+        return Decision.Do(NodeRule.FollowClone, $"cloning from {source}{(over is null ? "" : ", over the existing files")}",
             new RunAction(over ?? Clone(view, led, source)));
     }
 
@@ -89,7 +89,7 @@ public static partial class NodeDecisions
         view.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
         || TooSoon(view, ActionKind.Stop)
             ? Decision.Wait(NodeRule.FollowRefused, refusing.Reason)
-            : Decision.Do(NodeRule.FollowRefusedRestart, $"{refusing.Reason}; it is restarted to follow {led.Lease.Holder}", new RunAction(new StopAction(false)));
+            : Decision.Do(NodeRule.FollowRefusedRestart, $"{refusing.Reason}; restarting PostgreSQL to follow {led.Lease.Holder}", new RunAction(new StopAction(false)));
 
     /// <summary>
     /// A standby lets nobody in before it has replayed all WAL that its data need, and what pg_rewind copied needs what its source had written by the end.
@@ -100,18 +100,18 @@ public static partial class NodeDecisions
     {
         bool isLate = data.NeverConsistent || view.NowMs - starting.SinceMs >= LongStartMs;
         if (!isLate && !starting.Recovery.IsIdle && !RestoreHangs(view)) return null;
-        if (isLate && WhyDiverged(view.State, data) is { } reason) return Diverged(view, led, $"{reason}, so it never becomes consistent");
+        if (isLate && WhyDiverged(view.State, data) is { } reason) return Diverged(view, led, $"{reason}, so recovery cannot reach a consistent state");
         bool stays = view.State.Settings.Pause || TooSoon(view, ActionKind.Stop);
         if (view.FollowMark?.IsFor(led.Promotion) == true)
         {
             return starting.Recovery.IsIdle && IsLongWithoutArchive(view) && !stays
-                ? Decision.Do(NodeRule.FollowResumeArchive, "streaming did not help; PostgreSQL is restarted with its restore_command",
+                ? Decision.Do(NodeRule.FollowResumeArchive, "recovery made no progress without the WAL archive; restarting PostgreSQL with restore_command enabled",
                     new RunAction(new StopAction(false)))
                 : WhenRestoreHangs(view, Upstream(view, led.Lease.Holder));
         }
         return stays
             ? null
-            : Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
+            : Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
                 new RunAction(new StopAction(false)));
     }
 
@@ -139,12 +139,12 @@ public static partial class NodeDecisions
     private static Decision FollowFormerGeneration(NodeView view, LeaderLease lease)
     {
         string reason =
-            $"epoch {lease.Epoch} of {lease.Holder} is of an earlier generation than {view.State.Generation} of the group; data is left as it is until an "
-                + $"election decides who leads";
+            $"the Raft group was re-created (generation {view.State.Generation}) after {lease.Holder} got the lease of epoch {lease.Epoch}; the data stays unchanged until a "
+                + "new leader is elected";
         return view.Server switch
         {
             _ when RunsAsPrimary(view.Server) && !view.State.Settings.Pause =>
-                Decision.Do(NodeRule.FenceNoLease, "PostgreSQL is primary and this node holds no lease", new Fence()),
+                Decision.Do(NodeRule.FenceNoLease, "killing PostgreSQL (automatic fencing): it runs as a primary, but this member holds no lease", new Fence()),
             StandbyServer { Upstream: not null } when !FailedHere(view, ActionKind.Follow) => Detach(NodeRule.FollowFormerGeneration, reason),
             _ => Decision.Wait(NodeRule.FollowFormerGeneration, reason),
         };
@@ -157,8 +157,8 @@ public static partial class NodeDecisions
     private static Decision? AwaitsHuman(NodeView view, LeaderLease lease) =>
         lease.Unbounded && !view.State.Settings.Pause && view.Server is StandbyServer
         && IsSilent(view.State, lease.Holder)
-            ? Decision.Wait(NodeRule.ResumeHolderUnreachable, $"{lease.Holder} holds the lease without end since the pause and does not report; "
-                + $"when its PostgreSQL is surely stopped, take the lease from it: patroni-raft raft expire {lease.Holder}")
+            ? Decision.Wait(NodeRule.ResumeHolderUnreachable, $"no automatic failover: {lease.Holder} is not reporting and still holds a non-expiring lease from the cluster pause; "
+                + $"make sure that PostgreSQL is stopped on {lease.Holder}, then run: patroni-raft raft expire {lease.Holder}")
             : null;
 
     private static bool IsSilent(ClusterState state, NodeName node) =>
@@ -176,10 +176,10 @@ public static partial class NodeDecisions
         bool isOnlyHistory = view.Server.Recovery.HasStrayHistory && TimelineRules.Recorded(view.State) is not null;
         if (NewestTimeline(view.Data, view.Server) > led.Promotion.Timeline && !isOnlyHistory)
             return Decision.Wait(NodeRule.FollowUnrecorded,
-                $"it has WAL of timeline {NewestTimeline(view.Data, view.Server)}, and the newest that the log knows of is {led.Promotion.Timeline}: it does "
-                    + $"not start before the log tells whose that is; reinitialize this member if nobody was promoted");
+                $"this member has WAL of timeline {NewestTimeline(view.Data, view.Server)}, but the cluster's latest recorded timeline is {led.Promotion.Timeline}. PostgreSQL "
+                    + "stays stopped until that promotion is recorded; if no member was promoted, reinitialize this member");
         NodeName? upstream = Upstream(view, led.Lease.Holder);
-        return Decision.Do(NodeRule.FollowStart, upstream is { } source ? $"starting as a replica of {source}" : "starting as a replica that follows the archive",
+        return Decision.Do(NodeRule.FollowStart, upstream is { } source ? $"starting as a replica of {source}" : "starting as a replica that restores WAL from the archive",
             new RunAction(new StartStandbyAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
     }
 
@@ -192,13 +192,13 @@ public static partial class NodeDecisions
     {
         Promotion latest = state.LatestPromotion!;
         if (data.Timeline > latest.Timeline)
-            return $"its timeline {data.Timeline} is above the leader's {latest.Timeline}: it was promoted and never recorded";
+            return $"this member's timeline {data.Timeline} is newer than the leader's timeline {latest.Timeline} and comes from an unrecorded promotion";
         if (data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false } && !EndsInLineage(state, data))
-            return "it is a former primary that crashed, and may hold WAL that the leader does not";
+            return "this member is a former primary that crashed, and may have WAL that the leader lacks";
         if (data.Timeline == latest.Timeline) return null;
-        if (WhereLeft(state, data.Timeline) is not { } fork) return $"the log does not know where timeline {data.Timeline} was left";
+        if (WhereLeft(state, data.Timeline) is not { } fork) return $"the cluster's timeline history has no switch point for this member's timeline {data.Timeline}";
         bool inside = data.IsStandby ? data.ControlLsn <= fork : data.ControlLsn < fork;
-        return inside ? null : $"timeline {data.Timeline} was left at {fork} and its WAL goes on to {data.ControlLsn}";
+        return inside ? null : $"this member has diverged: the cluster left timeline {data.Timeline} at {fork}, but the local WAL continues to {data.ControlLsn}";
     }
 
     /// <summary>Whether the WAL files show that a crashed primary wrote nothing that the leader lacks, as after a revert to an earlier snapshot.</summary>
@@ -220,10 +220,10 @@ public static partial class NodeDecisions
     {
         Promotion latest = led.Promotion;
         if (standby.Timeline > latest.Timeline)
-            return Diverged(view, led, $"it runs on timeline {standby.Timeline}, above the leader's {latest.Timeline}");
+            return Diverged(view, led, $"this member's timeline {standby.Timeline} is newer than the leader's timeline {latest.Timeline}");
         Lsn reached = standby.ReachedLsn;
         if (standby.Timeline < latest.Timeline && WhereLeft(view.State, standby.Timeline) is { } fork && reached > fork)
-            return Diverged(view, led, $"timeline {standby.Timeline} was left at {fork} and its WAL goes on to {reached}");
+            return Diverged(view, led, $"this member has diverged: the cluster left timeline {standby.Timeline} at {fork}, but the local WAL continues to {reached}");
         if (RestoreRules.IsAbandoned(view.State, standby.Timeline))
             return Diverged(view, led, $"timeline {standby.Timeline} is not in the history of the leader's timeline {latest.Timeline}");
         if ((RestartForTimeline(view, latest, standby) ?? RaiseLimits(view, standby)) is { } restart) return restart;
@@ -233,22 +233,22 @@ public static partial class NodeDecisions
         if (standby.Upstream != upstream || !marked)
         {
             if (TooSoon(view, ActionKind.Follow))
-                return Decision.Wait(NodeRule.FollowRepointFailed, $"pointing to {followed} failed: {AttemptsOf(view, ActionKind.Follow)!.Reason}");
+                return Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {followed}: {AttemptsOf(view, ActionKind.Follow)!.Reason}");
             // What it receives until then may come from a promotion that nobody recorded: nothing more may, before it is looked at and marked anew.
             if (view.FollowMark is { } former && !marked && (standby.Upstream is not null || standby.IsStreaming))
                 return Detach(NodeRule.FollowDetachFirst,
-                    $"replication is disconnected before {led.Lease.Holder} is followed under epoch {latest.Epoch}; until now it followed under epoch "
+                    $"disconnecting replication to check the local WAL before following {led.Lease.Holder} in epoch {latest.Epoch}; this replica last followed epoch "
                         + $"{former.Epoch}");
-            if (standby.Upstream == upstream) return Decision.Do(NodeRule.FollowMark, $"following {followed}; what it follows is marked", Repoint());
-            Decision repoint = Decision.Do(NodeRule.FollowRepoint, $"following a different leader: {followed}", Repoint());
+            if (standby.Upstream == upstream) return Decision.Do(NodeRule.FollowMark, $"following {followed}; recording the leader's epoch and timeline in the data directory", Repoint());
+            Decision repoint = Decision.Do(NodeRule.FollowRepoint, $"changing the upstream to {followed}", Repoint());
             // From the primary to another standby (replicatefrom): nothing that it receives meanwhile is in doubt.
             return marked ? LeaveSetFirst(view, repoint)! : repoint;
         }
         if (GrowsOld(view.State, view.FollowMark!) && !TooSoon(view, ActionKind.Follow))
-            return Decision.Do(NodeRule.FollowMark, $"following {followed}; the mark of what it follows is written anew", Repoint());
+            return Decision.Do(NodeRule.FollowMark, $"following {followed}; refreshing the marker file patroni.raft.following", Repoint());
         bool needsArchive = standby.IsStreaming || upstream is null || standby.MissingSegment.Length > 0 || IsLongWithoutArchive(view);
         if (standby.Recovery.WithoutArchiveSinceMs is not null && needsArchive && !TooSoon(view, ActionKind.Follow))
-            return Decision.Do(NodeRule.FollowResumeArchive, $"following {followed}; PostgreSQL gets its restore_command back", Repoint());
+            return Decision.Do(NodeRule.FollowResumeArchive, $"following {followed}; enabling restore_command again", Repoint());
         return WhenRestoreHangs(view, upstream) ?? Follows(view, led, standby, upstream);
 
         RunAction Repoint() => new(new FollowAction(upstream) { Mark = FollowMark.Of(latest, view.State) });
@@ -260,15 +260,15 @@ public static partial class NodeDecisions
         return standby.IsStreaming
             ? CopyFeeds(view, streamed) ?? AtRest(view.Self, led.Lease.Holder)
             : standby.MissingSegment.Length > 0
-            ? Decision.Wait(NodeRule.FollowWalRemoved, $"WAL that it needs (segment {standby.MissingSegment}) is gone from {upstream}: it goes on only if "
-                + "restore_command brings it from an archive; without one it stays behind until you reinitialize this member")
+            ? Decision.Wait(NodeRule.FollowWalRemoved, $"not streaming: {upstream} has already removed WAL segment {standby.MissingSegment}. Unless "
+                + "restore_command can fetch the segment from an archive, reinitialize this member with patroni-raft reinit")
             : Decision.Wait(NodeRule.FollowNotStreaming, $"following {upstream}, not streaming yet");
     }
 
     /// <summary>With <c>nostream</c>. PostgreSQL asks the archive for each file, and for a newer timeline, as long as it is a standby.</summary>
     private static Decision FollowArchive(NodeView view, NodeName leader) => view.Traits.RestoresFromArchive
-        ? Decision.Wait(NodeRule.FollowArchive, $"no action. I am ({view.Self}), a secondary, and following a leader ({leader}) by its archive")
-        : Decision.Wait(NodeRule.FollowNoArchive, "tags.nostream is set and there is no restore_command: no WAL arrives here");
+        ? Decision.Wait(NodeRule.FollowArchive, $"no action. I am ({view.Self}), a secondary, and following a leader ({leader}) through the WAL archive")
+        : Decision.Wait(NodeRule.FollowNoArchive, "this replica receives no WAL: tags.nostream is set and there is no restore_command; set restore_command or remove the tag");
 
     /// <summary>
     /// The primary runs with more connections or the like than this standby, whose replay waits for a restart (before PostgreSQL 14 it ends by itself). A
@@ -278,12 +278,12 @@ public static partial class NodeDecisions
     private static Decision? RaiseLimits(NodeView view, StandbyServer standby)
     {
         if (standby.LowLimits.Length == 0) return null;
-        string reason = $"{WhyReplayWaits(standby)}; PostgreSQL is restarted with the primary's values";
-        return view.State.Settings.Pause ? Decision.Wait(NodeRule.PauseLowLimits, $"{WhyReplayWaits(standby)}; the cluster is paused: restart this member")
+        string reason = $"{WhyReplayWaits(standby)}; restarting PostgreSQL with the primary's values";
+        return view.State.Settings.Pause ? Decision.Wait(NodeRule.PauseLowLimits, $"{WhyReplayWaits(standby)}; the cluster is paused, so restart this member manually")
             : TooSoon(view, ActionKind.Restart)
                 ? Decision.Wait(NodeRule.FollowLowLimits, $"{WhyReplayWaits(standby)}; the restart failed: {WhyLater(view, ActionKind.Restart)}")
             : Restart(view, NodeRule.FollowLowLimits, reason, null);
     }
 
-    private static string WhyReplayWaits(StandbyServer standby) => $"replay waits because settings are lower than the primary's ({standby.LowLimits})";
+    private static string WhyReplayWaits(StandbyServer standby) => $"WAL replay is paused because settings are lower than on the primary ({standby.LowLimits})";
 }

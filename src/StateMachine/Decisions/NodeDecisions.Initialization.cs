@@ -13,15 +13,15 @@ public static partial class NodeDecisions
     {
         if (view.Data is UnusableData unusable) return Decision.Wait(NodeRule.DataUnusable, unusable.Reason);
         if (view.Data is UnfinishedData) return RemoveUnfinished(view);
-        if (!view.State.Members.ContainsKey(view.Self)) return Decision.Wait(NodeRule.InitRegister, "waiting to be registered");
+        if (!view.State.Members.ContainsKey(view.Self)) return Decision.Wait(NodeRule.InitRegister, "waiting for this member to be registered in the cluster");
         bool hasData = view.Data is PresentData;
         if (hasData && view.BootstrapConfigProblem is { } wrong) return Decision.Wait(NodeRule.DataConfiguration, wrong);
         // Meanwhile another node may try.
         if (!hasData && TooSoon(view, ActionKind.Initialize))
             return Decision.Wait(NodeRule.InitFailed, $"the bootstrap failed: {WhyLater(view, ActionKind.Initialize)}");
-        if (view.Traits.FailoverPriority <= 0 && !hasData) return Decision.Wait(NodeRule.InitNofailover, "nofailover is set: another node must create the cluster");
+        if (view.Traits.FailoverPriority <= 0 && !hasData) return Decision.Wait(NodeRule.InitNofailover, "nofailover is set, so another member must bootstrap the cluster");
         if (WhyAnotherAdopts(view) is { } reason) return Decision.Wait(NodeRule.InitAdoptOther, reason);
-        return Decision.Do(NodeRule.InitClaim, hasData ? "existing data is adopted" : "no cluster exists yet",
+        return Decision.Do(NodeRule.InitClaim, hasData ? "requesting to initialize the cluster from the existing data directory" : "no cluster exists yet; requesting to bootstrap the cluster",
             new Propose(new ClaimInitialization(view.Self, 0, hasData, view.ExpectedPeers, ClaimTtlMs)));
     }
 
@@ -31,14 +31,14 @@ public static partial class NodeDecisions
         foreach (Member member in view.State.Members.Values)
         {
             if (member.Name == view.Self || member.Report.SystemIdentifier == 0) continue;
-            if (view.Data is not PresentData) return $"{member.Name} has data to adopt";
+            if (view.Data is not PresentData) return $"waiting for {member.Name} to initialize the cluster from its existing data";
             // Of one system the newest timeline is adopted, whoever has it: no other claim would be accepted.
             bool isNewer = view.Report.SystemIdentifier == member.Report.SystemIdentifier && view.Report.Timeline > member.Report.Timeline;
             if (view.Data is not PresentData { IsStandby: true } || isNewer || member.Report.Role != PostgresRole.Primary) continue;
-            if (member.Presence == MemberPresence.Alive) return $"{member.Name} has the data of a primary to adopt";
+            if (member.Presence == MemberPresence.Alive) return $"waiting for {member.Name} to initialize the cluster, because {member.Name} has the primary's data";
             // What was last seen to run may run on, and nothing fences what nobody has adopted yet: only people can know. What had stopped is not waited for.
             if (member.Report.State is not (PostgresState.Stopped or PostgresState.Crashed))
-                return $"{member.Name} ran as primary when it last reported; start its agent again, or, when its PostgreSQL is surely stopped: patroni-raft "
+                return $"{member.Name} is not reporting and may still run as a primary; start its agent, or make sure that its PostgreSQL is stopped and run: patroni-raft "
                     + $"raft remove {member.Name}";
         }
         return null;
@@ -87,13 +87,13 @@ public static partial class NodeDecisions
         var completion = new CompleteInitialization(
             claim.ClaimIndex, view.Self, data.SystemIdentifier, GrantLeadership: !data.IsStandby && !becomesStandby, view.BootstrapConfigJson);
         if (data.IsStandby || view.Server is ServerStopped)
-            return Decision.Do(NodeRule.InitComplete, $"the cluster exists with system identifier {data.SystemIdentifier}", new Propose(completion));
+            return Decision.Do(NodeRule.InitComplete, $"recording the new cluster with system identifier {data.SystemIdentifier}", new Propose(completion));
         if (WhyUnprotected(view) is { } unprotected)
-            return Decision.Wait(NodeRule.InitUnprotected, $"{unprotected}; the running primary is adopted as soon as it can be guarded");
+            return Decision.Wait(NodeRule.InitUnprotected, $"{unprotected}; the agent adopts the running primary as soon as automatic fencing is available");
         if (view.DirectoryProblem is { } problem) return Decision.Wait(NodeRule.InitDirectory, problem);
         return !view.IsManaged
-            ? Decision.Wait(NodeRule.InitMark, "the data directory is marked as the cluster's before the running primary in it is adopted")
-            : Decision.Do(NodeRule.InitAdoptRunning, $"the running primary of system {data.SystemIdentifier} is adopted",
+            ? Decision.Wait(NodeRule.InitMark, "marking the data directory as managed by this cluster before adopting the running primary")
+            : Decision.Do(NodeRule.InitAdoptRunning, $"adopting the running primary with system identifier {data.SystemIdentifier}",
                 new ProposeAdoption(completion, LeaseKeeper.EpochOf(view.State, claim), settings.TtlMs));
     }
 
@@ -101,11 +101,11 @@ public static partial class NodeDecisions
     {
         var work = ((UnfinishedData)view.Data).Work;
         if (view.Server is not ServerStopped)
-            return Decision.Do(NodeRule.DataUnfinished, $"{work} was interrupted; what runs in the directory is stopped first", new Fence());
+            return Decision.Do(NodeRule.DataUnfinished, $"the {work} operation was interrupted; killing the processes that still use the data directory", new Fence());
         if (TooSoon(view, ActionKind.RemoveData))
-            return Decision.Wait(NodeRule.DataUnfinished, $"{work} was interrupted, and clearing the directory failed: {WhyLater(view, ActionKind.RemoveData)}");
-        DataPermit permit = PermitFor(view, DataDefect.OwnLeftovers, $"{work} was interrupted");
-        return Decision.Do(NodeRule.DataUnfinished, $"{permit.Reason}; the directory is cleared",
+            return Decision.Wait(NodeRule.DataUnfinished, $"the {work} operation was interrupted, and clearing the data directory failed: {WhyLater(view, ActionKind.RemoveData)}");
+        DataPermit permit = PermitFor(view, DataDefect.OwnLeftovers, $"the {work} operation was interrupted");
+        return Decision.Do(NodeRule.DataUnfinished, $"{permit.Reason}; clearing the data directory",
             new RunAction(new RemoveDataAction(permit) { KeepCopy = work == UnfinishedWork.Initialization }));
     }
 

@@ -27,7 +27,7 @@ public static partial class NodeDecisions
     /// </summary>
     private static Decision OfFormerGeneration(NodeView view, LeaderLease lease)
     {
-        string reason = $"epoch {lease.Epoch} is of an earlier generation than {view.State.Generation} of the group; an election decides who leads";
+        string reason = $"the Raft group was re-created (generation {view.State.Generation}), so the lease of epoch {lease.Epoch} is no longer valid and a leader election is required";
         return view.Server is ServerStopped
             ? Decision.Do(NodeRule.LeaseFormerGeneration, reason,
                 new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, reason, ShutdownLsn(view), null)))
@@ -38,7 +38,7 @@ public static partial class NodeDecisions
     {
         // The log, the guard and PostgreSQL itself say that all is well; a program that is missing during an upgrade, say, does not take it down.
         if (view is { Data: UnusableData unread, Server: PrimaryServer })
-            return Decision.Wait(NodeRule.LeaderUnreadData, $"PostgreSQL goes on, but its agent cannot look at its data: {unread.Reason}");
+            return Decision.Wait(NodeRule.LeaderUnreadData, $"PostgreSQL keeps running, but the agent cannot inspect the data directory: {unread.Reason}");
         string reason = view.Data is UnusableData unusable ? unusable.Reason : "the leader has no usable data";
         return view.Server is ServerStopped
             ? Release(view, lease, VacancyReason.StartFailed, reason)
@@ -66,19 +66,19 @@ public static partial class NodeDecisions
             case ServerStopped when created:
                 return Decision.Do(NodeRule.LeaderStartNew, "starting the new cluster's first primary", new RunAction(new StartPrimaryAction(lease.Epoch)));
             case ServerStopped:
-                return Decision.Do(NodeRule.LeaderStartToPromote, "PostgreSQL stopped before its promotion; it starts as a standby",
+                return Decision.Do(NodeRule.LeaderStartToPromote, "PostgreSQL stopped before its promotion; starting it as a standby first",
                     new RunAction(new StartStandbyAction(null)));
             case StandbyServer or ServerStarting when FailedHere(view, ActionKind.Promote):
                 return GiveUpPromotion(view);
             case StandbyServer { LowLimits.Length: > 0 } low when !FailedHere(view, ActionKind.Restart):
-                return Decision.Do(NodeRule.LeaderLowLimits, $"{WhyReplayWaits(low)}; PostgreSQL is restarted with the primary's values before its promotion",
+                return Decision.Do(NodeRule.LeaderLowLimits, $"{WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the promotion",
                     new RunAction(new RestartAction(null, null)));
             case StandbyServer late when ApplyFirst(view, late) is { } before:
                 return before;
             case StandbyServer when PrepareSynchronous(view, lease) is { } first:
                 return first.Rule == NodeRule.LeaderSyncNames && IsWinnerOverdue(view) ? GiveUpNames(view, first) : first;
             case StandbyServer:
-                return Decision.Do(NodeRule.LeaderPromote, $"promoted itself to leader under epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
+                return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
             case PrimaryServer primary:
                 return ReportPromotion(view, lease, primary);
             case ServerStarting when !IsPromotedHere(view) && EndWithoutSql(view) is { } end:
@@ -92,7 +92,7 @@ public static partial class NodeDecisions
                 return Decision.Wait(NodeRule.LeaderRefused, refusing.Reason);
             // It serves nobody yet, so nobody loses anything; and while it holds the lease nobody else can be promoted.
             case ServerUnresponsive when IsHung(view) && !view.State.Settings.Pause:
-                return Decision.Do(NodeRule.LeaderHung, $"{HungReason} before its promotion was reported; it is killed so that another node may take over",
+                return Decision.Do(NodeRule.LeaderHung, $"{HungReason}, and its promotion is not recorded yet; killing PostgreSQL so that another member can take over",
                     new Fence { GivesUpStart = HungReason });
             default:
                 return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
@@ -115,7 +115,7 @@ public static partial class NodeDecisions
     private static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
     {
         if (UnrecordedHistory(view.State, view.Self, primary) is { IsEmpty: false } missing)
-            return Decision.Do(NodeRule.LeaderReportHistory, "earlier switches of timeline, among them promotions that were never reported, are recorded first",
+            return Decision.Do(NodeRule.LeaderReportHistory, "adding missing timeline switches to the cluster's timeline history",
                 new Propose(new AppendHistory(lease.Epoch, missing)));
         bool first = view.State.Lineage.IsEmpty || primary.History.IsEmpty;
         TimelineFork? fork = first ? null : primary.History[^1];
@@ -163,31 +163,31 @@ public static partial class NodeDecisions
                 return Decision.Wait(NodeRule.PauseNoPromotion, "the leader's PostgreSQL runs as a standby and the cluster is paused");
             case StandbyServer or ServerRefusing { Role: PostgresRole.Replica }:
                 return Decision.Do(NodeRule.LeaderStopStandby,
-                    "the leader's PostgreSQL runs as a standby; it stops, because every promotion needs an epoch of its own",
+                    "the leader's PostgreSQL runs as a standby; stopping PostgreSQL, because a promotion requires a new leader election",
                     new RunAction(new StopAction(false)));
             case ServerStarting starting when IsOverdue(view, starting.SinceMs):
                 return GiveUpStart(view, NotStarted(view));
             // It serves clients all the same: what its agent may not ask takes no working primary away from them.
             case ServerRefusing refusing:
-                return SwitchAway(view, led) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; it stays primary as long as the lease is renewed");
+                return SwitchAway(view, led) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; this member stays primary as long as its lease is renewed");
             case PrimaryServer primary when primary.Timeline < led.Promotion.Timeline:
-                return Decision.Do(NodeRule.LeaderWrongTimeline, $"PostgreSQL writes timeline {primary.Timeline}, the log recorded {led.Promotion.Timeline}",
+                return Decision.Do(NodeRule.LeaderWrongTimeline, $"killing PostgreSQL (automatic fencing): it writes to timeline {primary.Timeline}, but the cluster is on timeline {led.Promotion.Timeline}",
                     new Fence());
             case PrimaryServer primary when primary.Timeline > led.Promotion.Timeline:
                 return ReportPromotion(view, led.Lease, primary);
             case PrimaryServer primary when !led.Checkpointed:
                 return primary.CheckpointTimeline == primary.Timeline
-                    ? Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is on disk",
+                    ? Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is complete",
                         new Propose(new ReportCheckpointed(led.Lease.Epoch, view.Self, primary.CheckpointLsn)))
                     : SwitchAway(view, led)
-                        ?? Decision.Do(NodeRule.LeaderCheckpoint, "a checkpoint lets former primaries rewind to this one", new RequestCheckpoint());
+                        ?? Decision.Do(NodeRule.LeaderCheckpoint, "requesting a checkpoint so that other members can run pg_rewind against this primary", new RequestCheckpoint());
             case PrimaryServer:
                 return SwitchAway(view, led) ?? AtRest(view.Self, view.Self);
             // Only the agent's own query hangs, and clients may be served. A server that answers no new connection is a stall.
             case ServerUnresponsive when IsHung(view) || view is { Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
                 return SwitchAway(view, led)
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
-                        $"{HungReason}; it stays primary as long as the lease is renewed: restart it, or fail over, if it serves nobody");
+                        $"{HungReason}; this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over");
             default:
                 return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
@@ -199,8 +199,8 @@ public static partial class NodeDecisions
         if (view.Data is PresentData { IsStandby: true })
         {
             return view.State.Settings.Pause
-                ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL was run as a standby and is stopped, and the cluster is paused")
-                : Release(view, led.Lease, VacancyReason.Shutdown, $"PostgreSQL of {view.Self} was run as a standby; an election decides who is promoted");
+                ? Decision.Wait(NodeRule.PauseNoStart, "the leader's PostgreSQL last ran as a standby and stays stopped while the cluster is paused")
+                : Release(view, led.Lease, VacancyReason.Shutdown, $"PostgreSQL on {view.Self} last ran as a standby, so a leader election must choose the primary");
         }
         if (AwaitStandbyReports(view) is { } wait) return wait;
         // Only in pause: otherwise leadership has been given up already.
@@ -214,18 +214,18 @@ public static partial class NodeDecisions
             return Release(view, led.Lease, why, $"{(why == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
         if (FailedHere(view, ActionKind.StartPrimary) || FailedHere(view, ActionKind.Promote) || FailedHere(view, ActionKind.Restart))
-            return Release(view, led.Lease, VacancyReason.StartFailed, $"PostgreSQL of {view.Self} does not start: {view.LastAction!.Reason}");
+            return Release(view, led.Lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.LastAction!.Reason}");
         if (view.LastAction is { Kind: ActionKind.Stop, Succeeded: false } && request is not null && request.IsDue(view.UnixNowMs))
         {
-            return Decision.Do(NodeRule.SwitchoverStopFailed, "the primary did not stop cleanly; it is started again",
+            return Decision.Do(NodeRule.SwitchoverStopFailed, "the primary did not stop cleanly; cancelling the leader change and starting the primary again",
                 new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.LastAction.Reason}")),
                 new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
         }
         bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop, Succeeded: true } stop && stop.Context == ContextOf(view.State);
         if (view.State.Settings.Pause && !stoppedHere) return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline))
-            return Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped by itself and primary_start_timeout is 0: another node takes over");
-        return Decision.Do(NodeRule.LeaderRestartInPlace, "PostgreSQL stopped by itself; it is started again under the same lease",
+            return Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped unexpectedly and primary_start_timeout is 0, so another member takes over");
+        return Decision.Do(NodeRule.LeaderRestartInPlace, "PostgreSQL is not running; starting it again as the primary, without a failover",
             new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
     }
 
@@ -256,11 +256,11 @@ public static partial class NodeDecisions
     private static Decision GiveUpPromotion(NodeView view)
     {
         string reason = $"the promotion failed: {view.LastAction!.Reason}";
-        return Decision.Do(NodeRule.LeaderPromotionFailed, $"{reason}; PostgreSQL is stopped so that another node may take over",
+        return Decision.Do(NodeRule.LeaderPromotionFailed, $"{reason}; killing PostgreSQL so that another member can take over",
             new Fence { GivesUpStart = reason });
     }
 
-    private const string HungReason = "PostgreSQL runs and does not answer";
+    private const string HungReason = "PostgreSQL is running but does not respond";
 
     /// <summary>Whether it has not answered for a whole ttl: a busy machine, or a checkpoint, makes it silent for moments.</summary>
     private static bool IsHung(NodeView view) => view.Server is ServerUnresponsive { SinceMs: var since } && view.NowMs - since > view.State.Settings.TtlMs;
@@ -271,13 +271,13 @@ public static partial class NodeDecisions
     {
         TimelineId timeline = (view.State.Leadership as Led)?.Promotion.Timeline ?? default;
         return SwitchoverRules.IsFailoverPossible(view.State, view.Self, timeline)
-            ? Decision.Do(NodeRule.LeaderStartTimeout, $"{reason}; it is stopped so that another node may take over", new Fence { GivesUpStart = reason })
-            : Decision.Wait(NodeRule.LeaderStartOverdue, $"{reason}, but no other node could take over: it goes on");
+            ? Decision.Do(NodeRule.LeaderStartTimeout, $"{reason}; killing PostgreSQL so that another member can take over", new Fence { GivesUpStart = reason })
+            : Decision.Wait(NodeRule.LeaderStartOverdue, $"{reason}; the agent keeps waiting, because no other member can take over");
     }
 
     // The segment that is just complete always waits for a moment.
     private static string ArchiveBacklog(NodeView view) => view.ArchiveWaiting > 1
-        ? $"; {view.ArchiveWaiting} WAL files wait for archive_command: what it has not archived when {view.Self} is stopped is archived before it follows"
+        ? $"; {view.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives any remaining files before it rejoins as a replica"
         : "";
 
     private static Decision? SwitchAway(NodeView view, Led led)
@@ -287,17 +287,17 @@ public static partial class NodeDecisions
         {
             if (view.State.Settings.Pause) return null;
             if (Schedules.IsStale(at, view.UnixNowMs, view.State.Settings))
-                return Decision.Do(NodeRule.SwitchoverStale, $"the time {request.ScheduledAtText} of the scheduled switchover passed while it could not be done",
-                    new Propose(new ClearHandover(request.RequestIndex, $"the time {request.ScheduledAtText} passed while it could not be done")));
+                return Decision.Do(NodeRule.SwitchoverStale, $"cancelling the scheduled switchover, because it could not run at {request.ScheduledAtText}",
+                    new Propose(new ClearHandover(request.RequestIndex, $"the switchover could not run at its scheduled time {request.ScheduledAtText}")));
         }
         if (request.Leader is { } named && named != view.Self)
-            return Decision.Do(NodeRule.SwitchoverOtherLeader, $"the requested switchover names {named} as leader",
-                new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: {named} is not the leader, {view.Self} is")));
+            return Decision.Do(NodeRule.SwitchoverOtherLeader, $"cancelling the switchover: the request names {named} as the leader, but this member is the leader",
+                new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: the leader is {view.Self}, not {named}")));
         if (FenceForFailover(view, led, request) is { } fence) return fence;
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
         return choice.Candidate is { } candidate
             ? HoldClients(view, request, candidate)
-                ?? Decision.Do(NodeRule.SwitchoverStop, $"switching over to {candidate}: PostgreSQL stops first{ArchiveBacklog(view)}",
+                ?? Decision.Do(NodeRule.SwitchoverStop, $"switching over to {candidate}: stopping PostgreSQL{ArchiveBacklog(view)}",
                     new RunAction(new StopAction(true) { IsPrepared = HoldsClients(view, request) }))
             : Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
     }

@@ -22,10 +22,10 @@ public static partial class NodeDecisions
     private static Decision? Fenced(NodeView view)
     {
         if (view.State.Members.GetValueOrDefault(view.Self)?.Fence is not { } order) return null;
-        string reason = order.After($"{view.Self} was fenced");
+        string reason = order.After($"{view.Self} was manually fenced");
         if (view.Request != NodeRequest.None)
         {
-            string refusal = $"{reason}; end that first: patroni-raft unfence {view.Self}";
+            string refusal = $"{reason}; first run: patroni-raft unfence {view.Self}";
             return Decision.Do(NodeRule.OperatorFenceRefused, refusal, new RefuseRequest(refusal));
         }
         bool isStopped = view.Server is ServerStopped;
@@ -33,13 +33,13 @@ public static partial class NodeDecisions
         {
             return lease.Epoch.Generation != view.State.Generation ? OfFormerGeneration(view, lease)
                 : isStopped ? Release(view, lease, VacancyReason.Fenced, reason)
-                : Decision.Do(NodeRule.OperatorFence, $"{reason}; PostgreSQL stops, and leadership is given away after that", new RunAction(new StopAction(true)));
+                : Decision.Do(NodeRule.OperatorFence, $"{reason}; stopping PostgreSQL, then releasing the lease", new RunAction(new StopAction(true)));
         }
         if (isStopped)
             return view.State.Vacancy is { } open ? DeclineOnce(view, open, reason) : Decision.Wait(NodeRule.OperatorFenced, $"{reason}; PostgreSQL stays stopped");
         return view.State.Vacancy is { } vacancy && vacancy.Stands.ContainsKey(view.Self)
-            ? Decision.Do(NodeRule.OperatorFence, $"{reason}; its stand is withdrawn first", new Propose(new WithdrawFromElection(vacancy.Id, view.Self, reason)))
-            : Decision.Do(NodeRule.OperatorFence, $"{reason}; PostgreSQL stops", new RunAction(new StopAction(false)));
+            ? Decision.Do(NodeRule.OperatorFence, $"{reason}; withdrawing from the leader election", new Propose(new WithdrawFromElection(vacancy.Id, view.Self, reason)))
+            : Decision.Do(NodeRule.OperatorFence, $"{reason}; stopping PostgreSQL", new RunAction(new StopAction(false)));
     }
 
     private static Decision RequestedRestart(NodeView view)
@@ -47,9 +47,9 @@ public static partial class NodeDecisions
         string? refusal = WhyNoRestart(view) ?? (view.Restored is { } data ? RestoreRules.WhyNotTaken(view.State, view.Self, view.UnixNowMs, data) : null);
         if (refusal is { } reason) return Decision.Do(NodeRule.OperatorRestartRefused, reason, new RefuseRequest(reason));
         return view.Restored is { } restored
-            ? Decision.Do(NodeRule.OperatorRestore, $"an operator accepted restored data, which begin timeline {restored.Timeline}",
+            ? Decision.Do(NodeRule.OperatorRestore, $"an operator accepted the restored data; restarting PostgreSQL with that data on timeline {restored.Timeline}",
                 new RunAction(new RestartAction(view.State.Lease!.Epoch, null) { TimeoutMs = view.RequestTimeoutMs, TakesRestored = true }))
-            : Restart(view, NodeRule.OperatorRestart, "an operator asked for a restart", view.RequestTimeoutMs);
+            : Restart(view, NodeRule.OperatorRestart, "an operator requested a restart", view.RequestTimeoutMs);
     }
 
     /// <summary>
@@ -88,12 +88,12 @@ public static partial class NodeDecisions
             if (view.MissingWal is { } missing) return WhyNotElectable(view, missing);
             // The log may be about to hear where everything ends that was acknowledged, and nothing may come after that.
             if (view is { Server: ServerStopped, State.Following.HasBegun: false, Data: PresentData { ShutDownCleanly: true } })
-                return "PostgreSQL has stopped, and the cluster is to follow a remote primary; to start it again take standby_cluster back first";
-            if (view.Lease is not { } held || held.Epoch != lease.Epoch || !held.Permits(view.NowMs)) return "this node's leadership is not renewed yet";
+                return "PostgreSQL was stopped to demote this cluster to a standby cluster; to start it as a primary, first remove standby_cluster from the dynamic configuration";
+            if (view.Lease is not { } held || held.Epoch != lease.Epoch || !held.Permits(view.NowMs)) return "this member has not renewed its lease yet; check the quorum with patroni-raft raft status and try again";
             // Once stopped it could not be started again.
             if ((view.State.Settings.Pause || view.State.IsStandbyCluster ? WhyUnguarded(view) : WhyUnprotected(view)) is { } unprotected) return unprotected;
             return (view.Server is StandbyServer && !view.State.IsStandbyCluster) || view.Server is ServerRemnants || view.Data is not PresentData
-                ? "PostgreSQL is not in the state of a leader"
+                ? "this member is the leader, but its PostgreSQL is not ready to run as the leader; see patroni-raft explain"
                 : null;
         }
         return view.Server switch
@@ -101,25 +101,25 @@ public static partial class NodeDecisions
             StandbyServer or ServerUnresponsive or ServerStarting or ServerRefusing { Role: PostgresRole.Replica } => null,
             ServerStopped when view.State.Leadership is Led && view.Data is PresentData data && WhyDiverged(view.State, data) is { } diverged => diverged,
             ServerStopped when view.Data is PresentData => null,
-            ServerStopped => "it has no data to start with",
-            _ => "PostgreSQL is not in the state of a replica",
+            ServerStopped => "this member has no usable data directory",
+            _ => "PostgreSQL is not running as a replica; see patroni-raft explain",
         };
     }
 
     private static Decision RequestedClone(NodeView view)
     {
-        const string reason = "an operator asked to clone anew";
+        const string reason = "an operator requested a re-clone";
         if (view.State.Leader == view.Self) return RefuseClone("I am the leader, can not reinitialize");
         if (view.State.Leadership is not Led led || led.Lease.Epoch.Generation != view.State.Generation)
             return RefuseClone("Cluster has no leader, can not reinitialize");
         if (view.Server is not ServerStopped) return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new StopAction(false)));
         DataPermit permit = PermitFor(view, DataDefect.OperatorRequest, reason);
         if (CloneOverData(view, permit) is { } over)
-            return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}, from {over.Source}, over what is there", new RunAction(over));
+            return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}; cloning from {over.Source}, over the existing files", new RunAction(over));
         if (view.Data is not NoData)
             return Decision.Do(NodeRule.OperatorReinitialize, reason, new RunAction(new RemoveDataAction(permit) { ReplacedBy = led.Lease.Holder }));
         NodeName source = CloneSource(view, led.Lease.Holder);
-        return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}, from {source}", new RunAction(Clone(view, led, source)));
+        return Decision.Do(NodeRule.OperatorReinitialize, $"{reason}; cloning from {source}", new RunAction(Clone(view, led, source)));
     }
 
     private static Decision RefuseClone(string reason) => Decision.Do(NodeRule.OperatorReinitializeRefused, reason, new RefuseRequest(reason));

@@ -30,7 +30,7 @@ public static partial class NodeDecisions
         foreach (TimelineFork fork in history)
         {
             if (WhereLeft(view.State, fork.Timeline) is { } left && fork.SwitchLsn != left)
-                return $"its timeline {timeline} left timeline {fork.Timeline} at {fork.SwitchLsn}, the recorded one did at {left}";
+                return $"this member's timeline {timeline} branched off timeline {fork.Timeline} at {fork.SwitchLsn}, but the cluster's timeline branched off at {left}";
         }
         return null;
     }
@@ -38,12 +38,12 @@ public static partial class NodeDecisions
     /// <summary>Why this member has written WAL that PostgreSQL and pg_rewind would take for the leader's, or null.</summary>
     private static string? WrittenHere(NodeView view, Led led)
     {
-        if (RevertRules.IsOverwritten(view)) return "it ran as a primary on data that had gone back in time, so its WAL differs from the leader's";
+        if (RevertRules.IsOverwritten(view)) return "this member ran as a primary on data that was reverted to an older state, so its WAL differs from the leader's";
         TimelineId newest = NewestTimeline(view.Data, view.Server);
         bool isByHand = view.Data is PresentData data
             && (Lineages.WasPromotedByHand(view.State, view.Self, data.Incarnation) || Lineages.IsPromotedByHand(view.State, view.Self, view.Report));
         return isByHand && newest <= led.Promotion.Timeline
-            ? $"it was promoted by hand to timeline {newest}, which is not the cluster's timeline of that number"
+            ? $"this member was promoted manually to timeline {newest}, which differs from the cluster's timeline with the same number"
             : null;
     }
 
@@ -62,16 +62,16 @@ public static partial class NodeDecisions
         if (view.Mark is { } own && own.Epoch > known.Epoch) return null;
         TimelineId newest = NewestTimeline(view.Data, view.Server);
         if (view.State.Leadership is Led && IsMadeTwice(view.State, known.Epoch, newest))
-            return $"it has WAL of timeline {newest}, and was last pointed to anybody while the cluster followed a remote primary: both have made a timeline "
-                + $"of that number";
+            return $"this member's WAL of timeline {newest} may come from the former remote primary: the remote cluster and this cluster both created a timeline "
+                + "with that number";
         if (newest <= known.Timeline) return null;
         if (known.Epoch.Generation != view.State.Generation && view.State.Leadership is not Led) return null;
-        if (!known.Epoch.IsKnown) return $"the mark of whom it followed cannot be read, and it has WAL of timeline {newest}";
-        string received = $"it received WAL of timeline {newest} after it was pointed to timeline {known.Timeline} of epoch {known.Epoch}";
-        if (known.Epoch.Generation != view.State.Generation) return $"{received}, and the group was formed anew since";
-        if (!HistoryReachesBackTo(view.State, known)) return $"{received}, and the recorded history no longer reaches back to that";
+        if (!known.Epoch.IsKnown) return $"the origin of this member's WAL of timeline {newest} is unknown, because patroni.raft.following in the data directory cannot be read";
+        string received = $"this member received WAL of timeline {newest} while it was set to follow timeline {known.Timeline} of epoch {known.Epoch}";
+        if (known.Epoch.Generation != view.State.Generation) return $"{received}; the origin of that WAL is unknown, because the Raft group was re-created later";
+        if (!HistoryReachesBackTo(view.State, known)) return $"{received}; the origin of that WAL is unknown, because the cluster's records no longer go back that far";
         return UnpromotedSince(view.State, known.Epoch, latest.Epoch) is { } unpromoted
-            ? $"{received}, and since then epoch {unpromoted} ended without a recorded promotion: no tool can tell whose WAL it is"
+            ? $"{received}; the origin of that WAL is unknown, because epoch {unpromoted} ended without a recorded promotion"
             : null;
     }
 

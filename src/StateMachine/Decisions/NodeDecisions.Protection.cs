@@ -9,10 +9,10 @@ public static partial class NodeDecisions
     /// Why nothing here may become writable, or null: what would stop PostgreSQL in time should the agent not be able to is not there.
     /// </summary>
     public static string? WhyUnprotected(NodeView view) =>
-        view.WatchdogProblem is { } watchdog ? $"a watchdog is required and not usable: {watchdog}" : WhyUnguarded(view);
+        view.WatchdogProblem is { } watchdog ? $"a watchdog is required but not usable: {watchdog}" : WhyUnguarded(view);
 
     /// <summary>Why there is no guard that would stop PostgreSQL in time, or null.</summary>
-    internal static string? WhyUnguarded(NodeView view) => IsUnguarded(view) ? $"its PostgreSQL has no guard: {view.GuardProblem}" : null;
+    internal static string? WhyUnguarded(NodeView view) => IsUnguarded(view) ? $"the guard process for automatic fencing is not available: {view.GuardProblem}" : null;
 
     /// <summary>Whether the kernel's watchdog is started before an action: before PostgreSQL can be writable, and never in pause.</summary>
     public static bool NeedsWatchdog(NodeAction action, DynamicConfiguration settings) => action.MayMakeWritable && !settings.Pause;
@@ -48,7 +48,7 @@ public static partial class NodeDecisions
             ServerStopped => Release(view, lease, VacancyReason.StartFailed, reason),
             PrimaryServer or ServerStarting or ServerUnresponsive or ServerRefusing when !IsUnguarded(view) => null,
             ServerRemnants => null,
-            _ => Decision.Do(NodeRule.LeaderUnprotected, $"{reason}; PostgreSQL stops so that another node may take over", new RunAction(new StopAction(false))),
+            _ => Decision.Do(NodeRule.LeaderUnprotected, $"{reason}; stopping PostgreSQL so that another member can take over", new RunAction(new StopAction(false))),
         };
     }
 }

@@ -26,7 +26,7 @@ public static partial class NodeDecisions
         {
             // A standby may never open for connections, and the lease is being renewed meanwhile.
             return data.IsStandby && view.Server is ServerStarting { IsStopping: false }
-                ? Decision.Do(NodeRule.LeaderStopStandby, "the quorum is back; PostgreSQL stops, so that an election can choose a primary",
+                ? Decision.Do(NodeRule.LeaderStopStandby, "the quorum is back; stopping PostgreSQL so that a leader election can choose a primary",
                     new RunAction(new StopAction(false)))
                 : null;
         }
@@ -36,7 +36,7 @@ public static partial class NodeDecisions
         {
             ServerStopped when TooSoonHere(view, ActionKind.StartStandby) =>
                 Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}, and PostgreSQL does not start read-only: {WhyLater(view, ActionKind.StartStandby)}"),
-            ServerStopped => Decision.Do(NodeRule.QuorumStartReadOnly, $"{NoQuorum}; PostgreSQL is restarted read-only", new RunAction(new StartStandbyAction(null))),
+            ServerStopped => Decision.Do(NodeRule.QuorumStartReadOnly, $"{NoQuorum}; restarting PostgreSQL read-only", new RunAction(new StartStandbyAction(null))),
             StandbyServer => Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}; PostgreSQL runs read-only, and {Next}"),
             _ => Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}; {Next}"),
         };

@@ -20,7 +20,7 @@ public static partial class NodeDecisions
     /// </summary>
     private static Decision? BypassArchive(NodeView view, NodeName? upstream) =>
         RestoreHangs(view) && view.Server.Recovery.WithoutArchiveSinceMs is null && !TooSoon(view, ActionKind.Restart)
-            ? Decision.Do(NodeRule.RecoveryBypassArchive, $"{RestoreHangsReason}; PostgreSQL is restarted without the command",
+            ? Decision.Do(NodeRule.RecoveryBypassArchive, $"{RestoreHangsReason}; restarting PostgreSQL without restore_command",
                 new RunAction(new RestartAction(null, upstream) { WithoutArchive = true }))
             : null;
 
@@ -49,17 +49,17 @@ public static partial class NodeDecisions
     {
         if (EndWithoutSql(view) is { } end)
         {
-            return Decision.Do(NodeRule.ElectionStand, $"stands for election with timeline {end.Timeline} and {end.Lsn}, which were read from its WAL files",
+            return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {end.Timeline} and WAL up to {end.Lsn}, as read from the WAL files",
                 new Propose(new StandForElection(vacancy.Id, view.Self, ((PresentData)view.Data).Incarnation, end.Timeline, end.Lsn, ReplayLsn: default,
                     priority, end.History)
                 { Continuity = ContinuityOf(view) }));
         }
         if (starting.Recovery.IsIdle && !view.IsDetached && !TooSoon(view, ActionKind.Restart))
         {
-            return Decision.Do(NodeRule.ElectionDetach, "PostgreSQL is not open for SQL; it is restarted without an upstream before it stands",
+            return Decision.Do(NodeRule.ElectionDetach, "PostgreSQL does not accept connections yet; restarting it without an upstream before the leader election",
                 new RunAction(new RestartAction(null, null)));
         }
-        return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready to stand for election");
+        return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
     }
 
     /// <summary>After one ttl the member declines, so that the reason is visible. It still stands as soon as it can.</summary>
@@ -73,7 +73,7 @@ public static partial class NodeDecisions
     {
         Decision? first = PrepareSynchronous(view, lease);
         if (first is not null && first.Rule != NodeRule.LeaderSyncNames) return first;
-        return Decision.Do(NodeRule.LeaderPromote, $"promoted itself to leader under epoch {lease.Epoch}, before PostgreSQL was open for SQL",
+        return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it does not accept connections yet",
             new RunAction(new PromoteAction(lease.Epoch) { From = end.Timeline, BlocksCommits = first is not null }));
     }
 
@@ -82,20 +82,20 @@ public static partial class NodeDecisions
     {
         if (TooSoon(view, ActionKind.Stop)) return null;
         if (standby.Recovery.FixedTimeline is { IsKnown: true } former && former != latest.Timeline)
-            return Stop($"PostgreSQL follows only timeline {former}");
+            return Stop($"recovery_target_timeline is fixed at {former}");
         return standby is { IsStreaming: true, Recovery.HasStrayHistory: true } && standby.Timeline == TimelineRules.Recorded(view.State)
             && !view.State.Settings.Pause
                 ? LeaveSetFirst(view, Stop("pg_wal has the history file of a timeline that the cluster did not record"))
                 : null;
 
-        Decision Stop(string reason) => Decision.Do(NodeRule.FollowRecordedTimeline, $"{reason}; it is restarted to follow timeline {latest.Timeline}",
+        Decision Stop(string reason) => Decision.Do(NodeRule.FollowRecordedTimeline, $"{reason}; restarting PostgreSQL to follow timeline {latest.Timeline}",
             new RunAction(new StopAction(false)));
     }
 
     /// <summary>The timelines of a standby cluster are made elsewhere, so a member that was fixed to one timeline must be restarted.</summary>
     private static Decision? RestartForRemoteTimelines(NodeView view) =>
         view.Server.Recovery.FixedTimeline is { IsKnown: true } only && !TooSoon(view, ActionKind.Stop)
-            ? Decision.Do(NodeRule.FollowRecordedTimeline, $"PostgreSQL follows only timeline {only}; it is restarted to follow the remote primary's timelines",
+            ? Decision.Do(NodeRule.FollowRecordedTimeline, $"recovery_target_timeline is fixed at {only}; restarting PostgreSQL to follow the remote primary's timelines",
                 new RunAction(new StopAction(false)))
             : null;
 }

@@ -11,7 +11,7 @@ public static partial class NodeDecisions
     {
         if (view.Data is not PresentData { NeverConsistent: true }) return Repair(view, led, DataDefect.Diverged, reason, canRewind: true);
         return Repair(view, led, DataDefect.OwnLeftovers,
-            $"{reason}; the data were copied here and have not become consistent since, which pg_rewind cannot work with");
+            $"{reason}; pg_rewind cannot be used, because the copied data never reached a consistent state");
     }
 
     /// <summary>Nothing is stopped or replaced in pause, and nothing is replaced before the leader has answered: its data may be the only other copy.</summary>
@@ -22,11 +22,11 @@ public static partial class NodeDecisions
         bool replaces = !rewinds && verdict is not DataVerdict.Kept;
         if (view.State.Settings.Pause && (replaces || view.Server is not ServerStopped)) return InPause(reason);
         if (replaces && IsSilent(view.State, led.Lease.Holder))
-            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; it is cloned anew as soon as {led.Lease.Holder} reports again");
+            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the re-clone starts when the leader {led.Lease.Holder} reports again");
         if (view.Server is not ServerStopped)
         {
             return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
-                $"{reason}; PostgreSQL stops to be {(replaces ? "cloned anew" : "rewound")}", new RunAction(new StopAction(false)));
+                $"{reason}; stopping PostgreSQL for {(replaces ? "a re-clone" : "pg_rewind")}", new RunAction(new StopAction(false)));
         }
         if (replaces && canRewind && FailedHere(view, ActionKind.Rewind)) reason = RewindFailure(view.LastAction!.Reason);
         return verdict switch
@@ -56,22 +56,22 @@ public static partial class NodeDecisions
         if (!setsAside && CloneOverData(view, permit) is { } over)
         {
             return TooSoonHere(view, ActionKind.Clone)
-                ? Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {WhyLater(view, ActionKind.Clone)}")
-                : Decision.Do(NodeRule.RejoinClone, $"{reason}; it is cloned anew, over what is there", new RunAction(over));
+                ? Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data is kept, because the re-clone failed: {WhyLater(view, ActionKind.Clone)}")
+                : Decision.Do(NodeRule.RejoinClone, $"{reason}; re-cloning this member over the existing files", new RunAction(over));
         }
         if (TooSoon(view, ActionKind.RemoveData))
-            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data are kept: {AttemptsOf(view, ActionKind.RemoveData)!.Reason}; {HowToReclone(view)}");
+            return Decision.Wait(NodeRule.RejoinNoSource, $"{reason}; the data is kept: {AttemptsOf(view, ActionKind.RemoveData)!.Reason}; {HowToReclone(view)}");
         return Decision.Do(NodeRule.RejoinClone,
-            setsAside ? $"{reason}; the data directory is kept under a name that ends with .kept-TIMESTAMP, and the member is cloned anew" : $"{reason}; it is cloned anew",
+            setsAside ? $"{reason}; re-cloning this member and keeping the old data directory with the suffix .kept-TIMESTAMP" : $"{reason}; re-cloning this member",
             new RunAction(new RemoveDataAction(permit) { ReplacedBy = leader }));
     }
 
     private static Decision AwaitTurn(NodeView view, NodeName? holder, string reason) => holder is null
-        ? Decision.Do(NodeRule.RejoinTurn, $"{reason}; it is cloned anew",
+        ? Decision.Do(NodeRule.RejoinTurn, $"{reason}; preparing to re-clone this member",
             new Propose(new ClaimReclone(view.Self, (view.Data as PresentData)?.Incarnation ?? default)))
         : Decision.Wait(NodeRule.RejoinTurn, holder == view.Self
-            ? $"{reason}; it is cloned anew as soon as it reaches the Raft group"
-            : $"{reason}; it is cloned anew when {holder} runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
+            ? $"{reason}; the re-clone starts when the agent reaches the Raft group"
+            : $"{reason}; the re-clone starts when {holder} runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
 
     /// <summary>The permit for a case in which <see cref="DataPermits.Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
     private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>
@@ -79,7 +79,7 @@ public static partial class NodeDecisions
 
     private static string RewindFailure(string why) => why.StartsWith("pg_rewind ", StringComparison.Ordinal) ? why : $"pg_rewind failed: {why}";
 
-    private static string HowToReclone(NodeView view) => $"to discard the data and clone it now, run: patroni-raft reinit CLUSTER {view.Self}";
+    private static string HowToReclone(NodeView view) => $"to discard the data and re-clone now, run: patroni-raft reinit CLUSTER {view.Self}";
 
-    private static Decision InPause(string reason) => Decision.Wait(NodeRule.PauseDiverged, $"{reason}; nothing is done about it before the cluster is resumed");
+    private static Decision InPause(string reason) => Decision.Wait(NodeRule.PauseDiverged, $"{reason}; the agent does not repair this member until the cluster is resumed");
 }

@@ -21,7 +21,7 @@ public static partial class NodeDecisions
             // A clean stop would write a checkpoint, and the standbys could receive it.
             return view.Server is ServerStopped
                 ? Release(view, lease, VacancyReason.DataReverted, reason)
-                : Decision.Do(NodeRule.RevertedFence, $"{reason}; PostgreSQL is stopped so that an election can choose a complete copy", new Fence());
+                : Decision.Do(NodeRule.RevertedFence, $"{reason}; killing PostgreSQL so that a member with complete data can be elected", new Fence());
         }
         // The synchronous set names incarnations. With a new one the member has to prove again that it has every acknowledged commit. It must get the new
         // one before it streams: once it has passed its mark, nothing shows that it lacks the commits after its last report.
@@ -29,8 +29,8 @@ public static partial class NodeDecisions
             || view.State.Sync.Covers(view.Self, data.Incarnation);
         if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.ShutdownRequested || view.Request == NodeRequest.Reinitialize) return null;
         return TooSoon(view, ActionKind.RenewIncarnation)
-            ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording that in the data directory failed: {WhyLater(view, ActionKind.RenewIncarnation)}")
-            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; its earlier positions no longer count in elections",
+            ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording the revert in the data directory failed: {WhyLater(view, ActionKind.RenewIncarnation)}")
+            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; the member's earlier WAL positions no longer count in leader elections",
                 new RunAction(new RenewIncarnationAction()));
     }
 
@@ -48,10 +48,10 @@ public static partial class NodeDecisions
     private static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
     {
         { Leader: { } leader } when leader != view.Self && view.Server is StandbyServer { IsStreaming: false } =>
-            $"; it is not streaming yet. If PostgreSQL's log shows that a WAL segment or history file is missing, the copy is too old: {HowToReclone(view)}",
-        { Leader: { } leader } when leader != view.Self => "; it catches up by itself, and cannot be elected before that",
-        { Leader: not null, Settings.Pause: true } => "; it gives up leadership when the cluster is resumed",
-        { Leader: not null } => "; it gives up leadership",
-        _ => "; it is not elected automatically. If no other member is elected, patroni-raft explain shows the command that continues",
+            $"; the member is not streaming yet. If the PostgreSQL log shows that a WAL segment or history file is missing, the copy is too old: {HowToReclone(view)}",
+        { Leader: { } leader } when leader != view.Self => "; the member catches up automatically and cannot be elected until then",
+        { Leader: not null, Settings.Pause: true } => "; the member releases the lease when the cluster is resumed",
+        { Leader: not null } => "; the member releases the lease",
+        _ => "; the member is not elected automatically. If no other member is elected, run patroni-raft explain for the next step",
     };
 }

@@ -62,7 +62,7 @@ public static partial class NodeDecisions
         if (vacancy.LastFruitlessIndex == 0 || !vacancy.Declines.ContainsKey(view.Self)) return null;
         return TooSoonHere(view, ActionKind.Clone)
             ? Decision.Wait(NodeRule.ElectionRestoreFailed, $"restoring from a backup failed: {WhyLater(view, ActionKind.Clone)}")
-            : Decision.Do(NodeRule.ElectionRestore, "no node can lead and this one has no data: it is restored from a backup",
+            : Decision.Do(NodeRule.ElectionRestore, "restoring this member from a backup, because it has no data and no other member can become leader",
                 new RunAction(new RestoreAction { OverData = view.Data is NoData ? null : PermitFor(view, DataDefect.OwnLeftovers, "a clone was interrupted") }));
     }
 }

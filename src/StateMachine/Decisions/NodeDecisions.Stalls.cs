@@ -19,14 +19,14 @@ public static partial class NodeDecisions
         {
             return view.Server is ServerStopped || StallRules.WhyNothingIsDone(view) is not null
                 ? null
-                : Decision.Do(NodeRule.StallShutdown, $"{reason}; the agent ends its sessions and restarts it", new RequestFastShutdown());
+                : Decision.Do(NodeRule.StallShutdown, $"{reason}; terminating the remaining sessions and restarting PostgreSQL", new RequestFastShutdown());
         }
         if (!StallRules.FailsOver(view)) return null;
         if (view.Server is ServerStopped) return Release(view, led.Lease, VacancyReason.Stalled, reason);
         // A clean stop sends the last WAL to the standbys, but it would hang with any other cause.
         return view is { Stall.Cause: StallCause.CrashLoop, Server: PrimaryServer }
-            ? Decision.Do(NodeRule.StallStop, $"{reason}; it is stopped so that a standby can take over", new RunAction(new StopAction(false)))
-            : Decision.Do(NodeRule.StallFence, $"{reason}; it is killed so that a standby can take over", new Fence());
+            ? Decision.Do(NodeRule.StallStop, $"{reason}; stopping PostgreSQL so that a standby can take over", new RunAction(new StopAction(false)))
+            : Decision.Do(NodeRule.StallFence, $"{reason}; killing PostgreSQL so that a standby can take over", new Fence());
     }
 
     /// <summary>A member whose standby leader is cut off from the remote primary finds out whether it is cut off too.</summary>
@@ -37,7 +37,7 @@ public static partial class NodeDecisions
             : decision;
 
     private static string CutOffAlone(NodeView view, RemoteOutage outage) =>
-        $"{view.Self} cannot connect to the remote primary, and {outage.Candidate} can";
+        $"{view.Self} cannot connect to the remote primary, but {outage.Candidate} can";
 
     /// <summary>The other members need a moment to report their own attempts.</summary>
     private static Decision? WhenCutOffAlone(NodeView view) => view.RemoteOutage is { } outage && view.NowMs - outage.SinceMs >= RemoteLookMs
@@ -51,7 +51,7 @@ public static partial class NodeDecisions
         if (view.RemoteOutage is not { } outage || !outage.IsOver(view)) return null;
         if (view.Server is ServerStopped) return Release(view, lease, VacancyReason.Stalled, CutOffAlone(view, outage), outage.Candidate);
         return StallRules.HasQuorum(view, view.LeaseAtMs) && !TooSoon(view, ActionKind.Stop)
-            ? Decision.Do(NodeRule.StallStop, $"{CutOffAlone(view, outage)}; PostgreSQL stops so that {outage.Candidate} can take over",
+            ? Decision.Do(NodeRule.StallStop, $"{CutOffAlone(view, outage)}; stopping PostgreSQL so that {outage.Candidate} can take over",
                 new RunAction(new StopAction(false)))
             : null;
     }

@@ -21,7 +21,7 @@ public static partial class NodeDecisions
 
     /// <summary>Where the standby leader itself cannot go on, there is no member whose data it could take.</summary>
     private static string AdviceFor(NodeView view) =>
-        view.State.Leader == view.Self ? "switch over to a member that streams, or set this cluster up anew" : "reinitialize this member";
+        view.State.Leader == view.Self ? "switch over to a member that is streaming, or rebuild this standby cluster" : "reinitialize this member";
 
     /// <summary>
     /// Whether a standby that receives nothing applies late all the same: in a cluster of one member, which people have for the sake of the delay. Where there
@@ -49,8 +49,8 @@ public static partial class NodeDecisions
         {
             return view.State.Settings.Pause
                 ? Decision.Wait(NodeRule.PauseWritableStandby,
-                    "PostgreSQL is writable although the cluster follows a remote primary; the cluster is paused and nothing is done about it")
-                : Decision.Do(NodeRule.StandbyFence, "PostgreSQL is writable, and the cluster follows a remote primary", new Fence());
+                    "possible split brain: PostgreSQL accepts writes, but this is a standby cluster. The agent does not intervene while the cluster is paused; stop this PostgreSQL server")
+                : Decision.Do(NodeRule.StandbyFence, "killing PostgreSQL (automatic fencing): it accepts writes, but this is a standby cluster", new Fence());
         }
         return view.State.Leadership switch
         {
@@ -71,12 +71,12 @@ public static partial class NodeDecisions
         LeaderLease lease = view.State.Lease!;
         if (lease.Epoch.Generation != view.State.Generation) return OfFormerGeneration(view, lease);
         if (!lease.OwnRenewal || view.RenewedEpoch != lease.Epoch)
-            return Decision.Wait(NodeRule.LeaseFirstRenewal, "leadership is held; waiting for a renewal of its own before the remote primary is followed");
+            return Decision.Wait(NodeRule.LeaseFirstRenewal, "this member holds the lease; waiting for the first lease renewal before following the remote primary");
         // Nobody else would finish it where there is no other member; where there is, that one is not kept waiting for a remote primary which may never come
         // back.
         if (view.Data is UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: null }
             && !(FailedHere(view, ActionKind.Rewind) && SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)))
-            return RewindToRemote(view, "an interrupted pg_rewind left the directory unusable");
+            return RewindToRemote(view, "an interrupted pg_rewind left the data directory unusable");
         if (view.Data is not PresentData) return LostData(view, lease);
         if (LeaveToConnectedMember(view, lease) is { } leave) return leave;
         var led = view.State.Leadership as Led;
@@ -86,7 +86,7 @@ public static partial class NodeDecisions
             StandbyServer standby => KeepStandbyLeader(view, led, standby),
             ServerStarting { Recovery.IsIdle: true } when view.IsDetached && MayFollowRemote(view) && !view.State.Settings.Pause
                 && !TooSoon(view, ActionKind.Stop) =>
-                Decision.Do(NodeRule.FollowStuck, "PostgreSQL needs more WAL before it opens for SQL; it is restarted to follow the remote primary",
+                Decision.Do(NodeRule.FollowStuck, "PostgreSQL needs more WAL before it accepts connections; restarting PostgreSQL to follow the remote primary",
                     new RunAction(new StopAction(false))),
             ServerStarting starting when IsOverdue(view, starting.SinceMs) => GiveUpStart(view, NotStarted(view)),
             // The other members follow nobody until the winner has reported its timeline.
@@ -95,7 +95,7 @@ public static partial class NodeDecisions
                 GiveUpStart(view, refusing.Reason),
             _ when led is not null && (IsHung(view) || view.Server is ServerRefusing) && SwitchAway(view, led) is { } away => away,
             ServerUnresponsive when IsHung(view) =>
-                Decision.Wait(NodeRule.LeaderUnresponsive, $"{HungReason}; it stays standby leader as long as the lease is renewed: restart it, or switch over"),
+                Decision.Wait(NodeRule.LeaderUnresponsive, $"{HungReason}; this member stays standby leader as long as its lease is renewed. Restart this member or switch over"),
             ServerRefusing refusing => Decision.Wait(NodeRule.LeaderRefused, refusing.Reason),
             _ => Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start"),
         };
@@ -115,12 +115,12 @@ public static partial class NodeDecisions
             && remote.WhyParted(data.Timeline, data.ControlLsn) is { } why) return RewindToRemote(view, why);
         // A start that took too long was given up as one of a leader.
         if (FailedHere(view, ActionKind.StartStandby) || FailedHere(view, ActionKind.StartPrimary))
-            return Release(view, lease, VacancyReason.StartFailed, $"PostgreSQL of {view.Self} does not start: {view.LastAction!.Reason}");
+            return Release(view, lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.LastAction!.Reason}");
         bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop or ActionKind.Rewind, Succeeded: true };
         NodeName? upstream = MayFollowRemote(view) ? RemotePrimary.Name : null;
         return view.State.Settings.Pause && !stoppedHere && led is not null
             ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused")
-            : Decision.Do(NodeRule.StandbyStart, $"starting as standby leader{(upstream is null ? "" : ", which follows the remote primary")}",
+            : Decision.Do(NodeRule.StandbyStart, $"starting as standby leader{(upstream is null ? "" : ", following the remote primary")}",
                 new RunAction(new StartStandbyAction(upstream) { Mark = led is null ? null : FollowMark.Of(led.Promotion, view.State) }));
     }
 
@@ -132,8 +132,8 @@ public static partial class NodeDecisions
         if (led is null || led.Promotion.Timeline != standby.Timeline)
         {
             return standby.Timeline.Value > 1 && standby.History.IsEmpty
-                ? Decision.Wait(NodeRule.StandbyHistory, $"the history of timeline {standby.Timeline} is not here yet")
-                : Decision.Do(NodeRule.StandbyReport, $"PostgreSQL leads the standby cluster on timeline {standby.Timeline}",
+                ? Decision.Wait(NodeRule.StandbyHistory, $"waiting for the history file of timeline {standby.Timeline}")
+                : Decision.Do(NodeRule.StandbyReport, $"this member is the standby leader on timeline {standby.Timeline}",
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
         if (LeaveTwin(view, standby) is { } left) return SwitchAway(view, led) ?? left;
@@ -144,11 +144,11 @@ public static partial class NodeDecisions
         if (standby.Upstream != remote || !marked)
         {
             return TooSoon(view, ActionKind.Follow)
-                ? Decision.Wait(NodeRule.FollowRepointFailed, $"pointing to the remote primary failed: {AttemptsOf(view, ActionKind.Follow)!.Reason}")
+                ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow the remote primary: {AttemptsOf(view, ActionKind.Follow)!.Reason}")
                 : Decision.Do(NodeRule.StandbyFollowRemote,
                     remote == RemotePrimary.WithoutSlot
-                        ? "the lease is over, and another member may lead: the remote primary is followed without the slot"
-                        : "the standby leader follows the remote primary",
+                        ? "the lease has expired; following the remote primary without the replication slot, which a new standby leader may need"
+                        : "configuring the standby leader to follow the remote primary",
                     new RunAction(new FollowAction(remote) { Mark = FollowMark.Of(led.Promotion, view.State) }));
         }
         if (SwitchAway(view, led) is { } away) return away;
@@ -168,7 +168,7 @@ public static partial class NodeDecisions
         if (remote is not null && view.NowMs - remote.SeenMs < RemoteLookMs) return decision;
         return decision.Effects.IsEmpty
             ? decision with { Effects = [new LookAtRemote()] }
-            : Decision.Do(NodeRule.StandbyNotStreaming, "the standby leader does not stream from the remote primary, which is asked for its history",
+            : Decision.Do(NodeRule.StandbyNotStreaming, "the standby leader is not streaming; checking the remote primary's timeline history",
                 new LookAtRemote());
     }
 
@@ -176,50 +176,50 @@ public static partial class NodeDecisions
     {
         if (remote.SystemIdentifier != view.State.SystemIdentifier)
             return Decision.Wait(NodeRule.StandbyOtherSystem,
-                $"the server that standby_cluster names is of system {remote.SystemIdentifier}, this cluster is {view.State.SystemIdentifier}: nothing can "
-                    + $"be followed there");
+                $"not streaming: the remote primary has system identifier {remote.SystemIdentifier}, but this cluster has {view.State.SystemIdentifier}; check "
+                    + "standby_cluster.host and standby_cluster.port");
         if (remote.IsOther(standby.Timeline, standby.History))
             return Decision.Wait(NodeRule.StandbyDiverged,
-                $"timeline {standby.Timeline} was made twice at the other site, and here is the one that was lost there, which pg_rewind cannot tell: "
+                $"the remote cluster created timeline {standby.Timeline} twice, and this member has the abandoned version; pg_rewind cannot detect the divergence, so "
                     + AdviceFor(view));
         // What was received and is not replayed yet does not part them: pg_rewind would find nothing to do.
         if (remote.WhyParted(standby.Timeline, standby.ReplayLsn) is { } why) return RewindToRemote(view, why);
         // It will never have this WAL. Which of the two counts only a promotion says: nothing is given up for a standby.
         if (remote.Timeline > standby.Timeline && remote.EndOf(standby.Timeline) is null)
             return Decision.Wait(NodeRule.StandbyDiverged,
-                $"timeline {standby.Timeline} is not in the history of the other site's timeline {remote.Timeline}, and that site has no primary: "
-                    + "if its data are those that count, promote it; this cluster then has to give up that timeline");
+                $"timeline {standby.Timeline} is not in the history of the remote cluster's timeline {remote.Timeline}, and the remote cluster has no primary. "
+                    + "If the remote cluster has the data to keep, promote the remote cluster; this cluster must then discard its own timeline");
         // PostgreSQL tries the same server again and again by itself.
         bool triedAll = view.State.Settings.Remote!.Servers.Length == 1 || view.BadRecord is not null
             || (view.LastAction is { Kind: ActionKind.Follow } last && view.NowMs - last.EndedMs < RemoteLookMs);
         return triedAll ? WhyNotStreaming(view, standby)
-            : Decision.Do(NodeRule.StandbyFindRemote, "one of the remote servers answers, and nothing is streamed: it is found out anew which one is followed",
+            : Decision.Do(NodeRule.StandbyFindRemote, "not streaming, although a remote server is reachable; choosing the upstream from standby_cluster.host again",
                 new RunAction(new FollowAction(RemoteOf(view))));
     }
 
     private static Decision WhyNotStreaming(NodeView view, StandbyServer standby) =>
         // A server that was started anew asks for all WAL again from there on.
-        view.BadRecord is { } bad ? Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: restart this member, which has it sent again; else {AdviceFor(view)}")
+        view.BadRecord is { } bad ? Decision.Wait(NodeRule.StandbyDiverged, $"{bad}; restart this member to fetch the WAL again. If that does not help, {AdviceFor(view)}")
         : standby.MissingSegment.Length > 0
             ? Decision.Wait(NodeRule.StandbyWalRemoved,
-                $"the remote primary has removed WAL that this cluster needs (segment {standby.MissingSegment}): it goes on only if restore_command brings "
-                    + $"it from an archive")
+                $"not streaming: the remote primary has already removed WAL segment {standby.MissingSegment}. Unless restore_command can fetch "
+                    + "the segment from an archive, rebuild this standby cluster")
         : standby.SlotProblem.Length > 0
-            ? Decision.Wait(NodeRule.StandbySlot, $"the remote primary lets nobody stream by primary_slot_name: {standby.SlotProblem}")
-        : Decision.Wait(NodeRule.StandbyNotStreaming, "the standby leader does not stream from the remote primary");
+            ? Decision.Wait(NodeRule.StandbySlot, $"not streaming: the remote primary rejected the slot in standby_cluster.primary_slot_name: {standby.SlotProblem}")
+        : Decision.Wait(NodeRule.StandbyNotStreaming, "the standby leader is not streaming from the remote primary");
 
     private static Decision FollowStandbyLeader(NodeView view)
     {
         LeaderLease lease = view.State.Lease!;
         if (view.Data is UnusableData unusable) return Decision.Wait(NodeRule.DataUnusable, unusable.Reason);
         if (lease.Epoch.Generation != view.State.Generation) return FollowFormerGeneration(view, lease);
-        if (view.State.Leadership is not Led led) return Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to lead the standby cluster");
+        if (view.State.Leadership is not Led led) return Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to become the standby leader");
         switch (view.Data)
         {
             case UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: { } why }:
                 return Decision.Wait(NodeRule.StandbyDiverged, $"{why}: reinitialize this member");
             case UnfinishedData { Work: UnfinishedWork.Rewind }:
-                return RewindToRemote(view, "an interrupted pg_rewind left the directory unusable");
+                return RewindToRemote(view, "an interrupted pg_rewind left the data directory unusable");
             case UnfinishedData or NoData:
                 return CloneInto(view, led);
         }
@@ -227,7 +227,7 @@ public static partial class NodeDecisions
             return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (IsOutsideLineage(view))
             return Decision.Wait(NodeRule.StandbyUnrecorded,
-                "its last promotion is not in the recorded lineage, and no tool can tell its history from the remote primary's: reinitialize this member");
+                "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence: reinitialize this member");
         if (view.BadRecord is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
         return view.Server switch
         {
@@ -237,7 +237,7 @@ public static partial class NodeDecisions
             ServerStarting starting
                 when (starting.Recovery.IsIdle || view.NowMs - starting.SinceMs >= LongStartMs) && view.FollowMark?.IsFor(led.Promotion) != true
                     && !view.State.Settings.Pause && !TooSoon(view, ActionKind.Stop) =>
-                Decision.Do(NodeRule.FollowStuck, $"it waits for WAL of a former leader; it is restarted to follow {led.Lease.Holder}",
+                Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
             ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
             _ => AwaitStart(view),
@@ -247,7 +247,7 @@ public static partial class NodeDecisions
     private static Decision StartInStandbyCluster(NodeView view, Led led, PresentData data)
     {
         string? why = data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false }
-            ? "it is a former primary that crashed, and may hold WAL that the remote primary does not"
+            ? "this member is a former primary that crashed, and may have WAL that the remote primary lacks"
             : WhyLeftBehind(view.State, data.Timeline, data.ControlLsn, mayEndThere: data.IsStandby);
         if (why is not null && !FoundNothingToRewind(view)) return RewindToRemote(view, why);
         if (TooSoonHere(view, ActionKind.StartStandby))
@@ -265,9 +265,9 @@ public static partial class NodeDecisions
         bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !GrowsOld(view.State, followed);
         if (standby.Upstream == upstream && marked) return Follows(view, led, standby, upstream);
         return TooSoon(view, ActionKind.Follow)
-            ? Decision.Wait(NodeRule.FollowRepointFailed, $"pointing to {upstream?.Value ?? "the archive"} failed: {AttemptsOf(view, ActionKind.Follow)!.Reason}")
+            ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {upstream?.Value ?? "the archive"}: {AttemptsOf(view, ActionKind.Follow)!.Reason}")
             : Decision.Do(standby.Upstream == upstream ? NodeRule.FollowMark : NodeRule.FollowRepoint,
-                upstream is null ? "following the archive" : $"following the standby leader: {upstream}",
+                upstream is null ? "restoring WAL from the archive" : $"following the standby leader: {upstream}",
                 new RunAction(new FollowAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
     }
 
@@ -281,7 +281,7 @@ public static partial class NodeDecisions
         if (timeline > latest && WasGivenUp(state, timeline)) return $"the standby leader was rewound from timeline {timeline} to {latest}";
         if (timeline >= latest) return null;
         if (WhereLeft(state, timeline) is { } fork)
-            return (mayEndThere ? reached > fork : reached >= fork) ? $"timeline {timeline} was left at {fork} and its WAL goes on to {reached}" : null;
+            return (mayEndThere ? reached > fork : reached >= fork) ? $"this member has diverged: the cluster left timeline {timeline} at {fork}, but the local WAL continues to {reached}" : null;
         // The oldest may have been dropped from the history.
         return state.History.Any(entry => entry.Timeline < timeline)
             ? $"timeline {timeline} is not in the history of the remote primary's timeline {latest}"
@@ -299,11 +299,11 @@ public static partial class NodeDecisions
         if (view.State.Settings.Pause && view.Server is not ServerStopped) return InPause(reason);
         bool canRewind = view.State.Settings.Remote is { Host.Length: > 0 } && view.Data is not PresentData { NeverConsistent: true };
         if (DataPermits.Judge(view, DataDefect.Diverged, reason, canRewind) is not DataVerdict.Granted { Permit: var permit })
-            return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}, and pg_rewind cannot be used here: {AdviceFor(view)}");
+            return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}, and pg_rewind cannot be used on this member: {AdviceFor(view)}");
         if (TooSoonHere(view, ActionKind.Rewind))
-            return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}; pg_rewind failed: {WhyLater(view, ActionKind.Rewind)}, or {AdviceFor(view)}");
+            return Decision.Wait(NodeRule.StandbyDiverged, $"{reason}; pg_rewind failed: {WhyLater(view, ActionKind.Rewind)}. If pg_rewind keeps failing, {AdviceFor(view)}");
         return view.Server is not ServerStopped
-            ? Decision.Do(NodeRule.RejoinStop, $"{reason}; PostgreSQL stops to be rewound", new RunAction(new StopAction(false)))
+            ? Decision.Do(NodeRule.RejoinStop, $"{reason}; stopping PostgreSQL for pg_rewind", new RunAction(new StopAction(false)))
             : Decision.Do(NodeRule.RejoinRewind, reason,
                 new RunAction(new RewindAction(RemotePrimary.Name, permit)
                 { Mark = view.State.Leadership is Led led ? FollowMark.Of(led.Promotion, view.State) : null }));
@@ -318,7 +318,7 @@ public static partial class NodeDecisions
         if (view.State.Following is not { HasBegun: false } wanted || view.Data is not PresentData data) return null;
         if (view.State.Settings.Pause)
             return Decision.Wait(NodeRule.PauseNoDemotion,
-                "the cluster is to follow a remote primary; it is paused, and nothing is done about it before it is resumed");
+                "the cluster is paused; the demotion to a standby cluster starts after patroni-raft resume");
         if (view.Server is ServerStopped)
         {
             if (data is { IsStandby: false, ShutDownCleanly: true } && !FailedHere(view, ActionKind.Stop))
@@ -330,18 +330,18 @@ public static partial class NodeDecisions
             string why = FailedHere(view, ActionKind.Stop) ? view.LastAction!.Reason : "the primary did not stop cleanly";
             return data.IsStandby || FailedHere(view, ActionKind.StartPrimary) ? null
                 : Decision.Do(NodeRule.DemotionRestart,
-                    $"{why}; it is started again: it is demoted when all that it acknowledged ends with a checkpoint, and is archived",
+                    $"{why}; starting the primary again, because the demotion requires a clean shutdown with all WAL archived",
                     new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
         }
         if (view.Server is not PrimaryServer) return null;
         if (TooSoon(view, ActionKind.Stop))
-            return Decision.Wait(NodeRule.DemotionStopFailed, $"the primary is to be demoted and did not stop cleanly: {WhyLater(view, ActionKind.Stop)}");
+            return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {WhyLater(view, ActionKind.Stop)}");
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
         return view.ArchiveWaiting > (AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
             ? Decision.Wait(NodeRule.DemotionArchive,
-                $"the primary is to be demoted as soon as archive_command has archived the {view.ArchiveWaiting} WAL files that wait for it; until then it "
-                    + $"serves as before")
-            : Decision.Do(NodeRule.DemotionStop, "the cluster is to follow a remote primary: PostgreSQL stops first",
+                $"the demotion is waiting for archive_command to archive {view.ArchiveWaiting} WAL files; until then the primary "
+                    + "still accepts writes")
+            : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
                 new RunAction(new StopAction(true) { IsDemotion = true }));
     }
 }

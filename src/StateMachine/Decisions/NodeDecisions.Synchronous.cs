@@ -24,16 +24,16 @@ public static partial class NodeDecisions
         {
             // A wider set that was proposed to give leadership away may be on its way still: the next version rules it out.
             return sync.Leader == view.Self && sync.Standbys.IsEmpty && view.Sync.ProposedAt != sync.Version ? null
-                : Decision.Do(NodeRule.LeaderSyncAlone, $"{view.Self} acknowledges commits alone until a standby follows; no other node may be elected until then",
+                : Decision.Do(NodeRule.LeaderSyncAlone, $"{view.Self} will commit without a synchronous standby until a standby catches up; no other member can be elected until then",
                     new Propose(new SetSyncState(lease.Epoch, sync.Version, view.Self, [], 0)));
         }
         // While names are being set, what was proven may be of an earlier life of the server.
         if (view.Names is { IsManaged: true } names && names.InForce == wanted.ToString() && view.Sync is { Ordered: null, Proof: { } proof }
             && proof.Names == wanted) return null;
         return view.Sync.Ordered is null && (view.Sync.Failure.Length == 0 || view.NowMs - view.Sync.EndedMs >= SyncKeeper.RetryMs)
-            ? Decision.Do(NodeRule.LeaderSyncNames, "commits are made to wait for synchronous standbys before the promotion", new SetNames(wanted))
+            ? Decision.Do(NodeRule.LeaderSyncNames, "setting synchronous_standby_names before the promotion", new SetNames(wanted))
             : Decision.Wait(NodeRule.LeaderSyncNames,
-                $"commits are made to wait for synchronous standbys before the promotion{(view.Sync.Failure.Length > 0 ? $": {view.Sync.Failure}" : "")}");
+                $"waiting for synchronous_standby_names to take effect before the promotion{(view.Sync.Failure.Length > 0 ? $": {view.Sync.Failure}" : "")}");
     }
 
     /// <summary>
@@ -48,7 +48,7 @@ public static partial class NodeDecisions
         if (view.State.Sync is not { Standbys.IsEmpty: true } alone || alone.Leader != view.Self
             || former.Set.Standbys.Any(member => !view.State.Members.ContainsKey(member.Node))) return null;
         return MayHaveWritten(view.Mark, lease, data) ? null
-            : Decision.Do(NodeRule.LeaderSyncRestore, $"{view.Self} was not promoted and has acknowledged nothing: whoever could be elected before it still can",
+            : Decision.Do(NodeRule.LeaderSyncRestore, $"{view.Self} was not promoted and accepted no commits; restoring the previous synchronous set so that its members can be elected",
                 new Propose(new SetSyncState(lease.Epoch, alone.Version, former.Set.Leader, former.Set.Standbys, former.Set.Quorum)));
     }
 
@@ -70,6 +70,6 @@ public static partial class NodeDecisions
             || !view.State.Sync.Contains(view.Self, data.Incarnation)) return decided;
         return view.Sync.LeavingSinceMs is { } since && view.NowMs - since >= 2 * view.State.Settings.LoopWaitMs
             ? decided
-            : Decision.Wait(NodeRule.SyncLeave, $"{decided.Reason}; commits wait for this standby, and another takes its place first");
+            : Decision.Wait(NodeRule.SyncLeave, $"{decided.Reason}; first waiting for the primary to remove this member from the synchronous standbys");
     }
 }

@@ -19,10 +19,10 @@ public static partial class NodeDecisions
         if (!HasTwin(view)) return null;
         // What was acknowledged here before the demotion is the right one.
         string advice = DemotionToken.Of(view.State) is { } end && end.Timeline == standby.Timeline
-            ? "set that site up anew from this one"
-            : "set this cluster up anew";
-        string reason = $"timeline {standby.Timeline} here and at the other site come from two promotions, one of which was lost before it was recorded, and "
-            + $"pg_rewind cannot tell them apart: nothing is taken from there; {advice}";
+            ? "rebuild the remote cluster from this cluster"
+            : "rebuild this standby cluster";
+        string reason = $"not streaming: timeline {standby.Timeline} comes from different promotions in this cluster and in the remote cluster, and "
+            + $"pg_rewind cannot detect the divergence; {advice}";
         if (standby.Upstream is not null && !TooSoon(view, ActionKind.Follow)) return Detach(NodeRule.StandbyDiverged, reason);
         Decision decision = Decision.Wait(NodeRule.StandbyDiverged, reason);
         return view.NowMs - view.Remote!.SeenMs < RemoteLookMs ? decision : decision with { Effects = [new LookAtRemote()] };

@@ -30,30 +30,30 @@ public static partial class NodeDecisions
     /// <summary>What a node asks itself, in the order of danger. The first row that has an answer decides, and the last ones always have one.</summary>
     public static ImmutableArray<NodeRow> Table { get; } =
     [
-        new("its name or address is another's", Unregistrable),
-        new("another host has its data directory", TakenDirectory),
-        new("its data are of another cluster", ForeignData),
-        new("PostgreSQL may be writable without a lease, or outlived its postmaster", Fencing),
-        new("an action runs", Busy),
-        new("it does not know yet what the group decided", NotCurrent),
-        new("it ends, and no quorum takes its leadership back", Unheard),
-        new("it is giving leadership away", Releasing),
-        new("a disk is full, fails or hangs", DiskTrouble),
-        new("its data went back in time", WhenReverted),
-        new("its primary runs but does not serve clients", WhenStalled),
-        new("it ends", static view => LeaveSetFirst(view, Shutdown(view))),
-        new("an operator fenced it", static view => LeaveSetFirst(view, Fenced(view))),
-        new("it is a synchronous standby, and the primary is gone", Pledge),
-        new("an operator asks something of it", static view => LeaveSetFirst(view, Requested(view))),
-        new("clients wait for the primary that follows it", StayDown),
-        new("the cluster follows a primary outside of it", InStandbyCluster),
-        new("there is no cluster yet", static view => view.State.Leadership is Uninitialized ? WhenUninitialized(view) : null),
-        new("a node creates or adopts the cluster",
+        new("The node's name or address conflicts with a registered node.", Unregistrable),
+        new("Another host uses the data directory.", TakenDirectory),
+        new("The data directory belongs to another cluster.", ForeignData),
+        new("PostgreSQL may accept writes without a lease, or processes outlived the postmaster.", Fencing),
+        new("An operation, such as a start or a clone, is in progress.", Busy),
+        new("The agent has not caught up with the Raft log yet.", NotCurrent),
+        new("The agent is shutting down and has no quorum to release its lease.", Unheard),
+        new("The agent is releasing its lease.", Releasing),
+        new("A disk is full, failing or hung.", DiskTrouble),
+        new("The data was reverted to an older state.", WhenReverted),
+        new("The local primary runs but does not serve clients.", WhenStalled),
+        new("The agent is shutting down.", static view => LeaveSetFirst(view, Shutdown(view))),
+        new("The member is manually fenced.", static view => LeaveSetFirst(view, Fenced(view))),
+        new("The member is a synchronous standby, and the primary is down.", Pledge),
+        new("An operator requested a restart or a re-clone.", static view => LeaveSetFirst(view, Requested(view))),
+        new("Poolers are paused for a switchover from this member.", StayDown),
+        new("The cluster is a standby cluster.", InStandbyCluster),
+        new("The cluster is not initialized.", static view => view.State.Leadership is Uninitialized ? WhenUninitialized(view) : null),
+        new("A member is initializing the cluster.",
             static view => view.State.Leadership is Initializing { Claim: var claim } ? WhenInitializing(view, claim) : null),
-        new("nobody leads", static view => view.State.Leadership is Vacant { Vacancy: var vacancy } ? WhenVacant(view, vacancy) : null),
-        new("it is the primary, and its lease ended for lack of a quorum", WithoutQuorum),
-        new("it leads", static view => view.State.Leader == view.Self ? WhenLeading(view) : null),
-        new("another node leads", WhenFollowing),
+        new("The cluster has no leader.", static view => view.State.Leadership is Vacant { Vacancy: var vacancy } ? WhenVacant(view, vacancy) : null),
+        new("The member is the primary, and its lease expired without a quorum.", WithoutQuorum),
+        new("The member is the leader.", static view => view.State.Leader == view.Self ? WhenLeading(view) : null),
+        new("Another member is the leader.", WhenFollowing),
     ];
 
     /// <summary>Decides.</summary>
@@ -62,7 +62,7 @@ public static partial class NodeDecisions
         if (view.Kind == PeerKind.Witness) return OfWitness(view);
         foreach (NodeRow row in Table)
             if (row.Decide(view) is { } decision) return decision;
-        throw new InvalidOperationException($"No row of {nameof(Table)} speaks of {view.State.Leadership.Phase}.");
+        throw new InvalidOperationException($"No row of {nameof(Table)} handles the phase {view.State.Leadership.Phase}.");
     }
 
     /// <summary>There is nothing to do under a leader, which may be this node.</summary>
@@ -80,7 +80,7 @@ public static partial class NodeDecisions
     private static Decision OfWitness(NodeView view) =>
         view.Disks.Raft.State == DiskState.Hung
             // As a node with PostgreSQL does: a Raft leader that cannot write keeps its followers waiting.
-            ? Decision.Do(NodeRule.DiskEnd, $"{view.Disks.Raft.Reason}; the witness ends, so that it does not hold up the Raft group", new EndAgent(true))
+            ? Decision.Do(NodeRule.DiskEnd, $"{view.Disks.Raft.Reason}; the witness exits so that it does not block the Raft group", new EndAgent(true))
             : RefusalOf(view) is { } refusal ? Decision.Do(refusal.Rule, refusal.Reason, new EndAgent(true))
             : Decision.Wait(NodeRule.WitnessSteady, $"no action. I am ({view.Self}), a witness");
 
@@ -99,13 +99,13 @@ public static partial class NodeDecisions
             return TooSoon(view, ActionKind.RemoveData)
                 ? Decision.Wait(NodeRule.InitSuperseded, $"clearing the data directory failed: {WhyLater(view, ActionKind.RemoveData)}")
                 : Decision.Do(NodeRule.InitSuperseded,
-                    $"another node created the cluster, system {view.State.SystemIdentifier}, before this one was done; the unused data directory of system "
-                        + $"{data.SystemIdentifier} is cleared",
+                    $"another member bootstrapped the cluster first (system identifier {view.State.SystemIdentifier}); clearing the unused local data directory "
+                        + $"(system identifier {data.SystemIdentifier})",
                     new RunAction(new RemoveDataAction(PermitFor(view, DataDefect.OwnLeftovers, "another node created the cluster"))));
         }
         return Decision.Do(NodeRule.DataForeign,
-            $"system ID mismatch: this data directory belongs to system {data.SystemIdentifier}, the cluster is {view.State.SystemIdentifier}; point "
-                + $"data_dir elsewhere, or move the directory away and start again to clone",
+            $"system ID mismatch: the data directory has system identifier {data.SystemIdentifier}, but the cluster has {view.State.SystemIdentifier}; correct "
+                + "postgresql.data_dir, or move the directory away and start the agent again to clone this member",
             new EndAgent(true));
     }
 
@@ -114,12 +114,12 @@ public static partial class NodeDecisions
     {
         // While an action runs, initdb, pg_rewind and their children are processes of the instance too.
         if (view.Server is ServerRemnants remnants && !view.IsBusy)
-            return Decision.Do(NodeRule.FenceRemnants, $"the postmaster is gone and {remnants.Count} of its processes are left", new Fence());
+            return Decision.Do(NodeRule.FenceRemnants, $"the postmaster has exited; killing its remaining processes ({remnants.Count})", new Fence());
         if (!view.MayBeWritable || view.Server is ServerStopped && !view.IsBusy) return null;
         if (MayBeWritableNow(view)) return null;
         string reason = view.Lease is null
-            ? "PostgreSQL may be writable and this node holds no lease"
-            : $"PostgreSQL may be writable and the lease of epoch {view.Lease.Epoch} is over";
+            ? "killing PostgreSQL (automatic fencing): it may accept writes, but this member holds no lease"
+            : $"killing PostgreSQL (automatic fencing): it may accept writes, but the lease of epoch {view.Lease.Epoch} is no longer valid";
         return view.RunningAction is null
             ? Decision.Do(NodeRule.FenceNoLease, reason, new Fence())
             : Decision.Do(NodeRule.FenceNoLease, reason, new CancelAction(), new Fence());
@@ -146,17 +146,17 @@ public static partial class NodeDecisions
     private static Decision? Busy(NodeView view)
     {
         if (view.RunningAction is not { } action)
-            return view.IsOutdated ? Decision.Wait(NodeRule.ActionLookAgain, "PostgreSQL is looked at once more after what was done to it last") : null;
+            return view.IsOutdated ? Decision.Wait(NodeRule.ActionLookAgain, "checking the state of PostgreSQL after the last operation") : null;
         if (action == ActionKind.Initialize && !(view.State.Leadership is Initializing { Claim: var claim } && claim.Node == view.Self) && view.StateIsCurrent)
-            return Decision.Do(NodeRule.InitClaimLost, "the claim to initialize was lost", new CancelAction());
+            return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
         if (action is ActionKind.Clone && view.ShutdownRequested)
-            return Decision.Do(NodeRule.ShutdownCancel, "the agent ends; the unfinished clone starts anew next time", new CancelAction());
+            return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
         if (StartsReadOnlyInVain(view))
-            return Decision.Do(NodeRule.QuorumBack, "the quorum is back; the read-only start is not awaited any longer", new CancelAction());
+            return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.
         if (view is { CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
-            return Decision.Do(NodeRule.ActionSourceLost, $"{action} from {source} ends, because {led.Lease.Holder} leads now", new CancelAction());
-        return Decision.Wait(NodeRule.ActionRunning, $"{action} is running");
+            return Decision.Do(NodeRule.ActionSourceLost, $"cancelling the {action} operation from {source}, because {led.Lease.Holder} is now the leader", new CancelAction());
+        return Decision.Wait(NodeRule.ActionRunning, $"the {action} operation is in progress");
     }
 
     /// <summary>Why a node does nothing that operators ask of it before it has heard from its group.</summary>
@@ -164,15 +164,15 @@ public static partial class NodeDecisions
 
     private static Decision? NotCurrent(NodeView view) =>
         view.StateIsCurrent ? null
-        : view.ShutdownRequested ? StopThenEnd(view, NodeRule.ShutdownNotCurrent, "the agent ends before it reached the Raft group")
+        : view.ShutdownRequested ? StopThenEnd(view, NodeRule.ShutdownNotCurrent, "the agent is shutting down before it has reached the Raft group")
         // Whoever asks would wait, and what this node knows of the cluster may be long over.
         : view.Request == NodeRequest.Restart ? Decision.Do(NodeRule.OperatorRestartRefused, WhyNotCurrent, new RefuseRequest(WhyNotCurrent))
         : view.Request == NodeRequest.Reinitialize ? RefuseClone(WhyNotCurrent)
         : ReceivesUnheard(view)
             ? Detach(
                 NodeRule.RaftDetach,
-                $"it receives timeline {NewestTimeline(view.Data, view.Server)}, was pointed to timeline {view.FollowMark!.Timeline}, and does not hear from "
-                    + $"the group who was promoted")
+                $"disconnecting replication: this replica receives timeline {NewestTimeline(view.Data, view.Server)} instead of timeline {view.FollowMark!.Timeline}, and cannot reach "
+                    + "the Raft group to verify the promotion")
         : Decision.Wait(NodeRule.RaftCatchingUp, "waiting for a quorum of the Raft group");
 
     /// <summary>
@@ -185,9 +185,9 @@ public static partial class NodeDecisions
         if (view.State.Lease is not { } lease || lease.Holder != view.Self) return null;
         if (view.NowMs - Math.Max(view.LeaseAtMs, toldMs) < Math.Max(lease.TtlMs, view.State.Settings.TtlMs)) return null;
         string rest = lease.Unbounded
-            ? $"its lease has no end; with a quorum another node leads only after: patroni-raft raft expire {view.Self}"
-            : "its lease is over";
-        return Decision.Do(NodeRule.ShutdownUnheard, $"the agent ends: PostgreSQL is stopped, no quorum of the Raft group takes its leadership back, and {rest}",
+            ? $"The lease does not expire. To allow a failover when the quorum is back, run: patroni-raft raft expire {view.Self}"
+            : "The lease has expired";
+        return Decision.Do(NodeRule.ShutdownUnheard, $"PostgreSQL is stopped; the agent exits without releasing the lease, because the Raft group has no quorum. {rest}",
             new EndAgent(false));
     }
 
@@ -203,27 +203,27 @@ public static partial class NodeDecisions
         // Whom it would matter to hears nothing: should the stand win all the same, its lease runs out unused.
         bool unheard = view.ShutdownAtMs is { } told && view.NowMs - told >= view.State.Settings.TtlMs;
         if (view.State.Vacancy is { } vacancy && vacancy.Stands.ContainsKey(view.Self) && view.Server is not ServerStopped && !unheard)
-            return Decision.Do(NodeRule.ShutdownWithdraw, "the agent ends; its stand is withdrawn first",
-                new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the agent ends")));
+            return Decision.Do(NodeRule.ShutdownWithdraw, "the agent is shutting down; withdrawing from the leader election",
+                new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the agent is shutting down")));
         if (view.State.Lease is not { } lease || lease.Holder != view.Self)
-            return StopThenEnd(view, NodeRule.ShutdownStandby, "the agent ends");
+            return StopThenEnd(view, NodeRule.ShutdownStandby, "the agent is shutting down");
         // It is never renewed again, so there is nothing to wait for before it is given up.
         if (lease.Epoch.Generation != view.State.Generation) return OfFormerGeneration(view, lease);
         if (view.State.Settings.Pause) return LeaveAlone(view);
         if (view.Server is not ServerStopped && StallRules.Hangs(view))
-            return Decision.Do(NodeRule.StallFence, $"the agent ends, and {StallRules.Describe(view)}; it is killed, because a clean stop would hang", new Fence());
+            return Decision.Do(NodeRule.StallFence, $"the agent is shutting down, and {StallRules.Describe(view)}; killing PostgreSQL, because a clean shutdown would hang", new Fence());
         if (view.Server is not ServerStopped)
-            return Decision.Do(NodeRule.ShutdownStopLeader, "the agent ends; PostgreSQL stops cleanly before leadership is given away",
+            return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; stopping PostgreSQL cleanly before releasing the lease",
                 new RunAction(new StopAction(true)));
         if (view.RenewedEpoch != lease.Epoch) return FirstRenewal();
-        return WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent ends; leadership is given away after a verified stop",
+        return WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent is shutting down; releasing the lease now that PostgreSQL has stopped",
             new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down", ShutdownLsn(view), null)));
     }
 
     /// <summary>Before a renewal of its own a release could be mistaken for one that an earlier life left on its way.</summary>
     private static Decision FirstRenewal() =>
         Decision.Wait(NodeRule.LeaseFirstRenewal,
-            "leadership is held; waiting for a renewal of its own before anything becomes writable or leadership is given away");
+            "this member holds the lease; waiting for the first lease renewal before continuing");
 
     private static Decision StopThenEnd(NodeView view, NodeRule rule, string reason)
     {
@@ -231,9 +231,9 @@ public static partial class NodeDecisions
         // A standby that an agent of this product started is in a directory that says so.
         bool isPeoples = RunsAsPrimary(view.Server) || (view.Server is StandbyServer && !view.IsManaged);
         if (isPeoples && !view.MayBeWritable && IsStranger(view.State, view.Data))
-            return Decision.Do(NodeRule.ShutdownNotAdopted, "the agent ends; PostgreSQL was not adopted yet, and goes on as people started it", new EndAgent(false));
+            return Decision.Do(NodeRule.ShutdownNotAdopted, "the agent is shutting down; PostgreSQL keeps running, because the agent has not adopted it yet", new EndAgent(false));
         return view.State.Settings.Pause && (!view.MayBeWritable || view.Lease is { Unbounded: true })
-            ? Decision.Do(NodeRule.PauseLeaveRunning, "the agent ends; the cluster is paused and PostgreSQL goes on", new EndAgent(false))
+            ? Decision.Do(NodeRule.PauseLeaveRunning, "the agent is shutting down; PostgreSQL keeps running, because the cluster is paused", new EndAgent(false))
             : Decision.Do(rule, reason, new RunAction(new StopAction(false)));
     }
 
@@ -245,10 +245,10 @@ public static partial class NodeDecisions
     {
         bool stopped = view.Server is ServerStopped;
         if (stopped ? view.State.Lease is { Unbounded: false } : view.Lease is { Unbounded: true })
-            return Decision.Do(NodeRule.PauseLeaveRunning, "the agent ends; the cluster is paused and PostgreSQL is left as it is", new EndAgent(false));
+            return Decision.Do(NodeRule.PauseLeaveRunning, "the agent is shutting down; PostgreSQL is left unchanged, because the cluster is paused", new EndAgent(false));
         return stopped
-            ? Decision.Wait(NodeRule.PauseAwaitBounded, "PostgreSQL is stopped; the agent ends as soon as the log says that its lease has an end")
-            : Decision.Wait(NodeRule.PauseAwaitUnbounded, "the agent ends as soon as the log says that the lease needs no renewals in pause");
+            ? Decision.Wait(NodeRule.PauseAwaitBounded, "PostgreSQL is stopped; the agent exits as soon as the Raft log records that the lease can expire again")
+            : Decision.Wait(NodeRule.PauseAwaitUnbounded, "the cluster is paused; the agent exits as soon as the Raft log records the lease as non-expiring");
     }
 
     /// <summary>
@@ -273,7 +273,7 @@ public static partial class NodeDecisions
     public static string? WhatFails(NodeView view)
     {
         if (!view.AreMarksKnown)
-            return "patroni.raft.promoting or patroni.raft.following in the data directory cannot be read, and nothing is begun without: see whose they are";
+            return "the agent starts no operation, because patroni.raft.promoting or patroni.raft.following in the data directory cannot be read; check the owner and permissions of these files";
         bool runs = view.Server is PrimaryServer or StandbyServer;
         (ActionKind kind, string what)? failing =
             view.State.SystemIdentifier == 0 && AttemptsOf(view, ActionKind.Initialize) is not null ? (ActionKind.Initialize, "the bootstrap failed")
@@ -287,8 +287,8 @@ public static partial class NodeDecisions
         if (view.MissingWal is { } missing) return WhyNotElectable(view, missing);
         if (WhyStoppedInPause(view) is { } paused) return paused;
         if (IsCutOffFromRemote(view))
-            return $"nothing comes from the remote primary{(view.RemoteProblem.Length > 0 ? $" ({view.RemoteProblem})" : "")}: the cluster keeps what it has";
-        return view.Server is StandbyServer && CircleOf(view) is { } circle ? $"replicatefrom leads in a circle ({circle}): the leader is followed" : null;
+            return $"no WAL arrives from the remote primary{(view.RemoteProblem.Length > 0 ? $" ({view.RemoteProblem})" : "")}; check the remote primary and the network";
+        return view.Server is StandbyServer && CircleOf(view) is { } circle ? $"the replicatefrom tags form a cycle ({circle}), so this member streams from the leader; correct the tags" : null;
     }
 
     /// <summary>Why it failed and when it is tried again. The pause, not what is left of it: who reads it sees the same sentence until then.</summary>
@@ -296,7 +296,7 @@ public static partial class NodeDecisions
     {
         FailedAttempts failed = AttemptsOf(view, kind)!;
         string times = failed.Count > 1 ? $" ({failed.Count} times in a row)" : "";
-        return $"{failed.Reason}{times}; it is tried again {PauseMs(view, kind, failed) / 1000d:0.#} s after that";
+        return $"{failed.Reason}{times}; retrying after {PauseMs(view, kind, failed) / 1000d:0.#} s";
     }
 
     private static long PauseMs(NodeView view, ActionKind kind, FailedAttempts failed) =>

@@ -28,23 +28,23 @@ public static class RegistrationRules
         {
             if (known.RaftAddress != raftAddress)
                 return new(NodeRule.NodeNameTaken,
-                    $"the name {name} belongs to the node at {known.RaftAddress}; give this node ({raftAddress}) another name, or remove the other first");
+                    $"the name {name} belongs to the node at {known.RaftAddress}; give this node ({raftAddress}) another name, or remove the other node first");
             if (known.Kind != kind)
                 return new(NodeRule.NodeKindChanged,
-                    $"{name} is registered as {Words(known.Kind)}, and this node is configured as {Words(kind)}; {Rejoin(name)}");
+                    $"{name} is registered as {Words(known.Kind)}, but this node is configured as {Words(kind)}; to change its role, {Rejoin(name)}");
         }
         foreach ((_, Peer other) in state.Peers)
         {
             if (other.Name == name) continue;
             if (other.RaftAddress == raftAddress)
                 return new(NodeRule.NodeRenamed,
-                    $"this node ({raftAddress}) is registered as {other.Name}, and its configuration says {name}; give it the name {other.Name} back, or, to "
-                        + $"rename it, {Rejoin(other.Name)}");
+                    $"this node ({raftAddress}) is registered as {other.Name}, but is configured with the name {name}; set name back to {other.Name}, or, to "
+                        + $"rename the node, {Rejoin(other.Name)}");
             if (other.Kind == PeerKind.Data && kind == PeerKind.Data && state.Settings.Postgresql.UseSlots && SlotNames.Of(name) == SlotNames.Of(other.Name)
                 && Yields(state, name, other.Name, known is not null))
                 return new(NodeRule.NodeSlotTaken,
                     $"{name} and {other.Name} would share the replication slot {SlotNames.Of(name)}, and only one of them could stream; give this node another "
-                        + $"name (a slot name is in lower case, has '_' for '-' and '.', and ends after 63 characters){(known is null ? "" : $": {Rejoin(name)}")}");
+                        + $"name (slot names are lowercased, use '_' for '-' and '.', and are cut to 63 characters){(known is null ? "" : $": {Rejoin(name)}")}");
         }
         // A member that is registered already keeps running: SyncPolicy does not rely on a name that two members share.
         return known is null && kind == PeerKind.Data && WhyUnusable(state, name) is { } cause
@@ -55,7 +55,7 @@ public static class RegistrationRules
     private static string? WhyUnusable(ClusterState state, NodeName name) =>
         ApplicationNames.IsOfPostgresClient(name) ? "it is the default application_name of one of PostgreSQL's own replication clients"
         : state.Peers.Values.FirstOrDefault(other => other.Kind == PeerKind.Data && ApplicationNames.Collide(name, other.Name)) is { } namesake
-            ? $"PostgreSQL ignores case in application_name, and cannot tell it from the member {namesake.Name}"
+            ? $"PostgreSQL ignores case in application_name and cannot distinguish this node from the member {namesake.Name}"
         : null;
 
     /// <summary>Of two that are registered already (both came at once) just one gives way: never the leader, else the later name.</summary>
@@ -68,6 +68,6 @@ public static class RegistrationRules
     private static string Words(PeerKind kind) => kind == PeerKind.Witness ? "a witness" : "a node with PostgreSQL";
 
     private static string Rejoin(NodeName name) =>
-        $"run `patroni-raft raft remove {name}` on another node, move this node's Raft directory away, start it with raft.join and run `patroni-raft raft "
+        $"run `patroni-raft raft remove {name}` on another node, move this node's Raft directory away, start this node with raft.join and run `patroni-raft raft "
             + $"add` for its address";
 }

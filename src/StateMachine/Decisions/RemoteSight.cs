@@ -58,7 +58,7 @@ public sealed record RemoteSight(ulong SystemIdentifier, TimelineId Timeline, Ls
         foreach (TimelineFork fork in History)
             if (fork.Timeline == timeline)
                 return reached > fork.SwitchLsn
-                    ? $"the remote primary left timeline {timeline} at {fork.SwitchLsn}, and the WAL here goes on to {reached}"
+                    ? $"the remote primary left timeline {timeline} at {fork.SwitchLsn}, but the local WAL continues to {reached}"
                     : null;
         // A standby there is only behind: after a demotion here it has yet to receive what this cluster acknowledged last.
         return IsWritable ? $"timeline {timeline} is not in the history of the remote primary's timeline {Timeline}" : null;

@@ -54,7 +54,7 @@ public sealed record ReplayWatch(Incarnation Incarnation, Lsn<ReplayEnd> ReplayL
         return next.Refusals < EnoughRefusals || nowMs - SinceMs < LongEnoughMs ? next : next with
         {
             Reason =
-                $"recovery stops at {ReplayLsn} over a bad record: WAL up to {refused} was received, and in {(nowMs - SinceMs) / 1000} s nothing of it was "
+                $"recovery is stuck at an invalid WAL record at {ReplayLsn}: WAL up to {refused} was received, but for {(nowMs - SinceMs) / 1000} s no WAL was "
                     + $"replayed",
         };
     }

@@ -49,19 +49,19 @@ public static class RestoreRules
         {
             // Some tools write into the places that tablespaces had at the time of the backup, whatever is there now.
             if (!mapsTablespaces)
-                return $"there are tablespaces in {string.Join(", ", site.Tablespaces)}, and nothing says that the command of bootstrap.{method} restores them "
-                    + $"beside those: let it take --tablespaces, and set map_tablespaces there, as docs/backup.md has it";
+                return $"the command of bootstrap.{method} could overwrite the live tablespaces in {string.Join(", ", site.Tablespaces)}; "
+                    + $"make the command accept --tablespaces, and set bootstrap.{method}.map_tablespaces (see docs/point-in-time-recovery.md)";
             // Before 12.9 and 13.5 a recovery that comes to the creation of a tablespace empties the place that the WAL names.
             if (site.ServerVersion is < 12_00_09 or (>= 13_00_00 and < 13_00_05))
-                return $"PostgreSQL {site.ServerVersion / 10_000}.{site.ServerVersion % 10_000} could empty tablespaces that are in use while it recovers "
-                    + $"others: upgrade it to {(site.ServerVersion < 13_00_00 ? "12.9" : "13.5")} or newer first";
+                return $"PostgreSQL {site.ServerVersion / 10_000}.{site.ServerVersion % 10_000} could erase the live tablespaces while it recovers "
+                    + $"the restored copy; upgrade PostgreSQL to {(site.ServerVersion < 13_00_00 ? "12.9" : "13.5")} or newer first";
         }
         if (site.Obstacle is { } obstacle)
-            return $"restored data could not take the place of those in use in one step, because {obstacle}: change that, or restore into a new cluster, see "
-                + $"\"A new cluster from a backup\" in docs/backup.md";
+            return $"the restored data could not replace the live data atomically, because {obstacle}; fix the cause, or restore into a new cluster "
+                + "(see docs/point-in-time-recovery.md)";
         return site.Disks.FirstOrDefault(static disk => disk.FreeBytes < disk.DataBytes + ReservedBytes) is { } full
-            ? $"{Mebibytes(full.FreeBytes)} MiB are free on the disk of {full.Place}, and a second copy of the data there takes "
-                + $"{Mebibytes(full.DataBytes + ReservedBytes)} MiB with what PostgreSQL needs to go on: make room there"
+            ? $"only {Mebibytes(full.FreeBytes)} MiB is free on the disk of {full.Place}, but a second copy of the data needs "
+                + $"{Mebibytes(full.DataBytes + ReservedBytes)} MiB, including a reserve for PostgreSQL; free up disk space"
             : null;
     }
 
@@ -73,25 +73,25 @@ public static class RestoreRules
     public static string? WhyNotTaken(ClusterState state, NodeName self, long unixNowMs, RestoredData data)
     {
         if (state.Leadership is not Led led || led.Lease.Holder != self)
-            return $"{state.Leader?.Value ?? "nobody"} leads: only the primary's data are replaced";
-        if (state.Following is not null) return "the cluster follows a primary elsewhere; restore the data there";
-        if (state.Settings.Pause) return "the cluster is paused, and the other members would not follow; resume it first";
-        if (state.Handover is { } request && request.IsDue(unixNowMs)) return "a switchover is under way";
+            return $"restored data can be accepted only on the primary (current leader: {state.Leader?.Value ?? "none"})";
+        if (state.Following is not null) return "this cluster is a standby cluster; restore the data on the remote primary";
+        if (state.Settings.Pause) return "the cluster is paused, so the replicas would not follow the restored primary; run patroni-raft resume first";
+        if (state.Handover is { } request && request.IsDue(unixNowMs)) return "a switchover is in progress; try again when it has finished";
         if (data.SystemIdentifier != state.SystemIdentifier)
-            return $"the restored data are of system {data.SystemIdentifier}, the cluster is {state.SystemIdentifier}";
+            return $"the restored data has system identifier {data.SystemIdentifier}, but the cluster has {state.SystemIdentifier}; restore a backup of this cluster";
         if (data.Timeline <= led.Promotion.Timeline || data.History.IsEmpty)
-            return $"the restored data are on timeline {data.Timeline}, and the cluster has come to timeline {led.Promotion.Timeline} since; restore them "
-                + $"once more";
+            return $"the restored data is on timeline {data.Timeline}, but the cluster has since reached timeline {led.Promotion.Timeline}; run the restore "
+                + "again";
         TimelineFork fork = data.History[^1];
         if (ClusterStateMachine.PromotionProblem(state, new(led.Lease.Epoch, self, data.Timeline, fork.Timeline, fork.SwitchLsn)) is not { } problem)
             return null;
         if (fork.Timeline >= led.Promotion.Timeline) return problem.Sentence;
-        string branch = $"the restored data branch off timeline {fork.Timeline}";
+        string branch = $"the restored data branches off timeline {fork.Timeline}";
         return state.FeatureLevel < ClusterStateMachine.AncestorRestoreLevel
             ? $"{branch}, and the cluster is on timeline {led.Promotion.Timeline}. Some members run a version that cannot return to an earlier timeline: "
                 + "upgrade all members, then accept the data again"
-            : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or see \"A new cluster "
-                + "from a backup\" in docs/backup.md";
+            : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or restore into a new cluster "
+                + "(see docs/point-in-time-recovery.md)";
     }
 
     /// <summary>Whether a recorded promotion skipped a timeline, so that none of that timeline's own WAL is part of the leader's history.</summary>

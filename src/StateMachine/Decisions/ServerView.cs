@@ -47,8 +47,8 @@ public sealed record ServerRefusing(PostgresRole Role, string SqlState, string P
 {
     /// <summary>One sentence for the DBA.</summary>
     public string Reason => SqlState.Length > 0
-        ? $"PostgreSQL runs and refuses its agent: {Problem} (SQLSTATE {SqlState})"
-        : $"PostgreSQL runs and its agent cannot connect: {Problem}";
+        ? $"PostgreSQL is running but rejects the agent: {Problem} (SQLSTATE {SqlState})"
+        : $"PostgreSQL is running but the agent cannot connect: {Problem}";
 }
 
 /// <summary>It answers as a primary.</summary>

@@ -33,7 +33,7 @@ public static class SlotRules
         foreach (ReplicationSlot slot in view.Slots)
         {
             if (end is { } known && GivesUp(data, slot.Active, slot.KeptFrom, known) && !IsOfMember(view.State, slot))
-                return $"replication slot {slot.Name}, which nobody uses, keeps WAL until the disk is full; if it is needed no more: patroni-raft slots --drop "
+                return $"inactive replication slot {slot.Name} retains WAL and will fill the disk; if the slot is no longer needed, run: patroni-raft slots --drop "
                     + $"{slot.Name}";
         }
         return FeedSlots.Trouble(view);

@@ -78,20 +78,20 @@ public static class SwitchoverRules
     public static string? WhyUnfit(ClusterState state, Member member, TimelineId timeline, bool primaryRuns = true)
     {
         MemberReport report = member.Report;
-        if (member.Presence != MemberPresence.Alive) return "it does not report";
-        if (member.Maintenance is { } order && !Fitness.IsWanted(state, member.Name)) return order.After("it was taken into maintenance");
-        if (report.State != PostgresState.Running) return "its PostgreSQL does not run";
-        if (report.Role != PostgresRole.Replica) return "it is not a replica";
+        if (member.Presence != MemberPresence.Alive) return "the agent is not reporting";
+        if (member.Maintenance is { } order && !Fitness.IsWanted(state, member.Name)) return order.After("the member was put into node maintenance");
+        if (report.State != PostgresState.Running) return "PostgreSQL is not running";
+        if (report.Role != PostgresRole.Replica) return "the member is not a replica";
         if (Fitness.WhyDeclines(report) is { } declines) return declines;
-        if (primaryRuns && report.ReplicationState != "streaming") return "it does not stream from the leader";
-        if (report.Timeline < timeline) return $"it is on timeline {report.Timeline}, the leader on {timeline}";
-        if (timeline.IsKnown && report.Timeline > timeline) return $"it is on timeline {report.Timeline}, above the leader's {timeline}";
+        if (primaryRuns && report.ReplicationState != "streaming") return "the member is not streaming from the leader";
+        if (report.Timeline < timeline) return $"the member is on timeline {report.Timeline}, behind the leader's timeline {timeline}";
+        if (timeline.IsKnown && report.Timeline > timeline) return $"the member is on timeline {report.Timeline}, ahead of the leader's timeline {timeline}";
         if ((Fitness.Refusal(state, member.Name, report.Incarnation) ?? Fitness.OffLineage(state, report.Timeline, null)) is { } barred)
             return barred.Why.Sentence;
         // As in an election, a standby that confirms every commit has them all. Its last report may be older than the primary's position.
         if (state.Sync.Quorum == 0 && state.Sync.Contains(member.Name, report.Incarnation)) return null;
         long lag = Lsn.Lag(report.ReachedLsn, state.Lease?.KnownLsn ?? default);
         long limit = state.Settings.MaximumLagOnFailover;
-        return lag > limit ? $"it is {lag} bytes behind; maximum_lag_on_failover is {limit}" : null;
+        return lag > limit ? $"replication lag is {lag} bytes; maximum_lag_on_failover is {limit}" : null;
     }
 }

@@ -21,10 +21,10 @@ public static class WatchdogRules
     public static string? WhyUnusable(DynamicConfiguration settings, int safetyMarginSeconds)
     {
         int timeout = TimeoutSeconds(settings.TtlMs, safetyMarginSeconds);
-        if (timeout < 1) return $"ttl of {settings.TtlMs} ms less safety_margin of {safetyMarginSeconds} s leaves no time for a watchdog";
-        if (timeout * 1000L < settings.LoopWaitMs) return $"its timeout of {timeout} s is shorter than loop_wait of {settings.LoopWaitMs} ms";
+        if (timeout < 1) return $"ttl of {settings.TtlMs} ms minus safety_margin of {safetyMarginSeconds} s leaves no time for a watchdog; raise ttl or lower watchdog.safety_margin";
+        if (timeout * 1000L < settings.LoopWaitMs) return $"the watchdog timeout of {timeout} s is shorter than loop_wait of {settings.LoopWaitMs} ms; raise ttl or lower loop_wait";
         return timeout * 1000L + settings.RenewalIntervalMs + LeaseTimings.DriftMarginMs(settings.TtlMs) > settings.TtlMs
-            ? $"its timeout of {timeout} s and a renewal every {settings.RenewalIntervalMs} ms do not fit into ttl of {settings.TtlMs} ms; raise safety_margin"
+            ? $"the watchdog timeout of {timeout} s plus the lease renewal interval of {settings.RenewalIntervalMs} ms does not fit into ttl of {settings.TtlMs} ms; raise safety_margin"
             : null;
     }
 
@@ -36,8 +36,8 @@ public static class WatchdogRules
     {
         int wanted = TimeoutSeconds(settings.TtlMs, safetyMarginSeconds);
         return WhyUnusable(settings, safetyMarginSeconds)
-            ?? (actualSeconds > wanted ? $"its timeout is {actualSeconds} s and cannot be made {wanted} s, within which the machine must be reset"
-            : actualSeconds * 1000L < settings.LoopWaitMs ? $"its timeout of {actualSeconds} s is shorter than loop_wait of {settings.LoopWaitMs} ms"
+            ?? (actualSeconds > wanted ? $"the watchdog device uses a timeout of {actualSeconds} s, but must reset the host within {wanted} s; raise ttl or use another device"
+            : actualSeconds * 1000L < settings.LoopWaitMs ? $"the watchdog timeout of {actualSeconds} s is shorter than loop_wait of {settings.LoopWaitMs} ms; lower loop_wait or use another device"
             : null);
     }
 

@@ -38,27 +38,27 @@ public static class ClientLifecycle
     public static LifecycleTable<ClientState, ClientTrigger> Table { get; } = new(
         [
             new(ClientState.Served, ClientTrigger.Hold, ClientState.Waiting, "clients.hold",
-                "their poolers are told to hold them back, because the primary stops for a switchover"),
+                "the poolers are paused before the primary stops for a switchover"),
             new(ClientState.Waiting, ClientTrigger.Hold, ClientState.Waiting, "clients.hold-again",
-                "another switchover begins, although a pooler is not known to have let them go on after the last one"),
-            new(ClientState.Waiting, ClientTrigger.ResumeSome, ClientState.Waiting, "clients.resume-some", "those of one pooler go on"),
-            new(ClientState.Waiting, ClientTrigger.ResumeAll, ClientState.Served, "clients.resume", "all of them go on"),
-            new(ClientState.Waiting, ClientTrigger.Wipe, ClientState.Served, "cluster.wipe", "there is no cluster any more"),
+                "another switchover starts before every pooler has confirmed that it resumed"),
+            new(ClientState.Waiting, ClientTrigger.ResumeSome, ClientState.Waiting, "clients.resume-some", "one pooler resumed"),
+            new(ClientState.Waiting, ClientTrigger.ResumeAll, ClientState.Served, "clients.resume", "all poolers resumed"),
+            new(ClientState.Waiting, ClientTrigger.Wipe, ClientState.Served, "cluster.wipe", "an operator removed the cluster"),
         ],
         new Dictionary<ClientTrigger, ImmutableArray<Guard>>
         {
             [ClientTrigger.Hold] =
             [
-                Guard.For<HoldClients>("every member knows of it", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.ClientsHeldLevel
+                Guard.For<HoldClients>("the feature level supports pausing poolers", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.ClientsHeldLevel
                     ? null
                     : new(OutcomeCode.FeatureLevel, Why.HoldsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.ClientsHeldLevel))),
-                Guard.For<HoldClients>("the primary asks for it", static (asked, c) =>
+                Guard.For<HoldClients>("the primary sent the command", static (asked, c) =>
                     asked.State.Leadership is Led led && led.Lease.Holder == c.Node ? null : new(OutcomeCode.NotHolder, Why.NotPrimary.Of(c.Node))),
-                Guard.For<HoldClients>("the switchover is under way", static (asked, c) =>
+                Guard.For<HoldClients>("the switchover is in progress", static (asked, c) =>
                     asked.State.Handover is { Kind: HandoverKind.Switchover } request && request.RequestIndex == c.RequestIndex
                         ? null
                         : new(OutcomeCode.StaleVersion, Why.NoSwitchover.Of(c.RequestIndex))),
-                Guard.For<HoldClients>("poolers are named", static (_, c) =>
+                Guard.For<HoldClients>("the command names 1 to 100 poolers", static (_, c) =>
                     c.Poolers.Length is > 0 and <= Capacity && c.Routes.Length <= Capacity
                         ? null
                         : new(OutcomeCode.Invalid, Why.PoolersNamed.Of(c.Poolers.Length, Capacity))),
@@ -68,7 +68,7 @@ public static class ClientLifecycle
         },
         static (_, asked) => ClusterLifecycle.Illegal(asked));
 
-    private static Guard IsHeld => Guard.For<ReportResumed>("the pooler is one of those that may hold them back", static (asked, c) =>
+    private static Guard IsHeld => Guard.For<ReportResumed>("the pooler is recorded as paused", static (asked, c) =>
         asked.State.HeldClients is { } hold && hold.Index == c.HoldIndex && hold.Poolers.Contains(ApplyContext.Brief(c.Pooler))
             ? null
             : new(OutcomeCode.RequestConflict, Why.NotHeld.Of(c.Pooler, c.HoldIndex)));

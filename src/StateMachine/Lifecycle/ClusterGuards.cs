@@ -27,7 +27,7 @@ internal static class ClusterGuards
         [
             .. Holds<ReleaseLeader>(static c => (c.Epoch, c.Node)),
             // What the log of a group that was formed anew says of an earlier generation nobody renews any more.
-            Leased<ReleaseLeader>("no later life of the holder's agent renewed, which may have started PostgreSQL again", static (asked, lease, c) =>
+            Leased<ReleaseLeader>("the leader's agent has not restarted and renewed the lease since it sent the command", static (asked, lease, c) =>
                 c.Epoch.Generation == asked.State.Generation && lease.OwnRenewal && lease.RenewedBy.Proposer != asked.Id.Proposer
                     ? new(OutcomeCode.LeaseRenewed, Why.RestartedSinceRelease.Of(c.Node, lease.LastRenewalIndex))
                     : null),
@@ -36,17 +36,17 @@ internal static class ClusterGuards
         [ClusterTrigger.Promote] =
         [
             .. Holds<ReportPromoted>(static c => (c.Epoch, c.Node)),
-            Leased<ReportPromoted>("the cluster follows nobody", static (asked, _, c) =>
+            Leased<ReportPromoted>("the cluster is not a standby cluster", static (asked, _, c) =>
                 asked.State.IsStandbyCluster ? new(OutcomeCode.RequestConflict, Why.FollowsAnother.Of(c.Node)) : null),
-            Leased<ReportPromoted>("its timeline grows out of the newest recorded promotion", static (asked, _, c) =>
+            Leased<ReportPromoted>("the new timeline continues the recorded timeline history", static (asked, _, c) =>
                 ClusterStateMachine.PromotionProblem(asked.State, c) is { } problem ? new(OutcomeCode.Invalid, problem) : null),
-            Leased<ReportPromoted>("the holder has renewed since it was elected", static (_, lease, c) =>
+            Leased<ReportPromoted>("the leader has renewed the lease since its election", static (_, lease, c) =>
                 lease.OwnRenewal ? null : new(OutcomeCode.NotReady, Why.MayNotWriteYet.Of(c.Node, c.Epoch))),
         ],
         [ClusterTrigger.Checkpoint] =
         [
             .. Holds<ReportCheckpointed>(static c => (c.Epoch, c.Node)),
-            Guard.For<ReportCheckpointed>("the checkpoint lies behind the fork of its timeline", static (asked, c) =>
+            Guard.For<ReportCheckpointed>("the checkpoint is not older than the timeline's switch point", static (asked, c) =>
                 asked.State.Leadership is Led led && c.CheckpointLsn < led.Promotion.ForkLsn
                     ? new(OutcomeCode.Invalid, Why.CheckpointTooOld.Of(c.CheckpointLsn, led.Promotion.ForkLsn))
                     : null),
@@ -61,7 +61,7 @@ internal static class ClusterGuards
 
     /// <summary>A condition of a command that names an epoch: what another leadership was told counts for nothing.</summary>
     public static Guard InForce<TCommand>(Func<TCommand, Epoch> named)
-        where TCommand : Command => Leased<TCommand>("its epoch is in force", (_, lease, c) =>
+        where TCommand : Command => Leased<TCommand>("the command names the current epoch", (_, lease, c) =>
             lease.Epoch == named(c) ? null : new(OutcomeCode.StaleEpoch, Why.OtherEpoch.Of(lease.Epoch, named(c))));
 
     /// <summary>A condition that judges the lease in force.</summary>
@@ -71,16 +71,16 @@ internal static class ClusterGuards
     /// <summary>A stand must speak of the data directory that the node reported last, and of this database cluster.</summary>
     private static ImmutableArray<Guard> Stands =>
     [
-        Open<StandForElection>("its position is known", static (_, _, c) =>
+        Open<StandForElection>("the candidate's timeline and WAL position are known", static (_, _, c) =>
             c.EndOfWal.IsValid && c.Timeline.IsKnown ? null : new(OutcomeCode.Invalid, Why.PositionUnknown.Of(c.Node, c.Timeline, c.EndOfWal))),
-        Open<StandForElection>("it speaks of the data that the node reported last", static (asked, _, c) =>
+        Open<StandForElection>("the command refers to the data directory that the member last reported", static (asked, _, c) =>
         {
             Incarnation reported = asked.State.Members[c.Node].Report.Incarnation;
             return c.Incarnation != Incarnation.None && reported == c.Incarnation
                 ? null
                 : new(OutcomeCode.StaleVersion, Why.OtherData.Of(c.Node, c.Incarnation, reported));
         }),
-        Open<StandForElection>("they are the cluster's", static (asked, _, c) =>
+        Open<StandForElection>("the data has the cluster's system identifier", static (asked, _, c) =>
         {
             ulong reported = asked.State.Members[c.Node].Report.SystemIdentifier;
             return reported == asked.State.SystemIdentifier
@@ -91,30 +91,30 @@ internal static class ClusterGuards
 
     private static ImmutableArray<Guard> Renews =>
     [
-        Leased<RenewLeader>("the lease has a term", static (_, _, c) => c.TtlMs > 0 ? null : new(OutcomeCode.Invalid, Why.LeaseTtl.Of(c.TtlMs))),
+        Leased<RenewLeader>("the ttl is positive", static (_, _, c) => c.TtlMs > 0 ? null : new(OutcomeCode.Invalid, Why.LeaseTtl.Of(c.TtlMs))),
         // The log of a group that was formed anew may lack that another node led since: the leadership runs out, and an election finds out who has what.
-        Leased<RenewLeader>("the group was not formed anew since", static (asked, _, c) =>
+        Leased<RenewLeader>("the Raft group was not re-created during this lease", static (asked, _, c) =>
             c.Epoch.Generation == asked.State.Generation ? null : new(OutcomeCode.StaleEpoch, Why.EarlierGeneration.Of(c.Epoch, asked.State.Generation))),
-        Leased<RenewLeader>("it follows the renewal that the holder knew",
+        Leased<RenewLeader>("the command refers to the latest renewal",
             static (_, lease, c) => c.LastRenewalIndex == 0 || c.LastRenewalIndex == lease.LastRenewalIndex
             ? null
             : new(OutcomeCode.LeaseRenewed, Why.LeaseRenewed.Of(lease.LastRenewalIndex, c.LastRenewalIndex))),
-        Leased<RenewLeader>("no newer renewal of the same life of the holder's agent came before it", static (asked, lease, c) =>
+        Leased<RenewLeader>("no newer renewal from the same agent process was applied", static (asked, lease, c) =>
             asked.IsOvertakenBy(lease.RenewedBy) ? new(OutcomeCode.TooOld, Why.RenewalOvertaken.Of(c.Node, lease.RenewedBy, asked.Id)) : null),
     ];
 
     private static ImmutableArray<Guard> Expires =>
     [
-        Leased<ExpireLeader>("it was not renewed since", static (_, lease, c) => lease.LastRenewalIndex == c.LastRenewalIndex
+        Leased<ExpireLeader>("the lease was not renewed in the meantime", static (_, lease, c) => lease.LastRenewalIndex == c.LastRenewalIndex
             ? null
             : new(OutcomeCode.LeaseRenewed, Why.LeaseRenewed.Of(lease.LastRenewalIndex, c.LastRenewalIndex))),
-        Leased<ExpireLeader>("a lease without end is taken back by an operator, and no other is", static (_, lease, c) => (lease.Unbounded, c.Force) switch
+        Leased<ExpireLeader>("the expiry is forced by an operator if, and only if, the lease is non-expiring", static (_, lease, c) => (lease.Unbounded, c.Force) switch
         {
             (true, false) => new(OutcomeCode.LeaseUnbounded, Why.Unbounded.Of(lease.Holder)),
             (false, true) => new(OutcomeCode.RequestConflict, Why.Bounded.Of(lease.Holder, lease.TtlMs)),
             _ => null,
         }),
-        Leased<ExpireLeader>("its holder does not report then", static (asked, lease, c) =>
+        Leased<ExpireLeader>("for a forced expiry, the leader is not reporting", static (asked, lease, c) =>
             c.Force && asked.State.Members.GetValueOrDefault(lease.Holder) is { Presence: MemberPresence.Alive }
                 ? new(OutcomeCode.RequestConflict, Why.HolderReports.Of(lease.Holder))
                 : null),
@@ -124,10 +124,10 @@ internal static class ClusterGuards
     [
         InForce<PledgeDetached>(static c => c.Epoch),
         // Whoever connects again relies on it that no earlier pledge of it can come into force.
-        Leased<PledgeDetached>("the holder gave no sign of life since", static (_, lease, c) => lease.LastSignIndex == c.LastSignIndex
+        Leased<PledgeDetached>("the leader has sent no heartbeat in the meantime", static (_, lease, c) => lease.LastSignIndex == c.LastSignIndex
             ? null
             : new(OutcomeCode.LeaseRenewed, Why.SignOfLife.Of(lease.Holder, lease.LastSignIndex, c.LastSignIndex))),
-        Leased<PledgeDetached>("every member knows of pledges", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.PledgesLevel
+        Leased<PledgeDetached>("the feature level supports detach confirmations", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.PledgesLevel
             ? null
             : new(OutcomeCode.FeatureLevel, Why.PledgesLater.Of(asked.State.FeatureLevel, ClusterStateMachine.PledgesLevel))),
     ];
@@ -135,18 +135,18 @@ internal static class ClusterGuards
     private static ImmutableArray<Guard> Blocks =>
     [
         InForce<ReportBlocked>(static c => c.Epoch),
-        Leased<ReportBlocked>("every member knows of it", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.SyncReasonsLevel
+        Leased<ReportBlocked>("the feature level supports reports of blocked commits", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.SyncReasonsLevel
             ? null
             : new(OutcomeCode.FeatureLevel, Why.BlocksLater.Of(asked.State.FeatureLevel, ClusterStateMachine.SyncReasonsLevel))),
     ];
 
     private static ImmutableArray<Guard> Detached =>
     [
-        Promoted<PledgeDetached>("a failover without waiting for the lease is possible", static (asked, _, _) =>
+        Promoted<PledgeDetached>("synchronous fast failover is possible", static (asked, _, _) =>
             PledgeRules.ArePossible(asked.State) ? null : new(OutcomeCode.RequestConflict, Why.PledgesOff.Of())),
         Promoted<PledgeDetached>("the standby is in the synchronous set", static (asked, led, c) =>
             asked.State.Sync.Contains(c.Node, c.Incarnation) ? null : new(OutcomeCode.NotReady, Why.PledgeOutsideSet.Of(c.Node, led.Lease.Holder))),
-        Promoted<PledgeDetached>("no later life of its agent reported, which may have connected it again", static (asked, _, c) =>
+        Promoted<PledgeDetached>("the standby's agent has not restarted and reported since it sent the command", static (asked, _, c) =>
             asked.State.Members.GetValueOrDefault(c.Node)?.LastTouch.Proposer == asked.Id.Proposer
                 ? null
                 : new(OutcomeCode.LeaseRenewed, Why.RestartedSincePledge.Of(c.Node))),
@@ -154,15 +154,15 @@ internal static class ClusterGuards
 
     private static ImmutableArray<Guard> Stopped =>
     [
-        Leased<FollowRemote>("the wish to follow another is the newest", static (asked, _, c) =>
+        Leased<FollowRemote>("the command refers to the current demotion request", static (asked, _, c) =>
             asked.State.Following is { HasBegun: false } wanted && wanted.RequestIndex == c.RequestIndex
                 ? null
                 : new(OutcomeCode.RequestConflict, Why.NobodyToFollow.Of())),
-        Promoted<FollowRemote>("no later life of the holder's agent renewed, which may have started PostgreSQL again", static (asked, led, c) =>
+        Promoted<FollowRemote>("the leader's agent has not restarted and renewed the lease since it sent the command", static (asked, led, c) =>
             led.Lease.RenewedBy.Proposer == asked.Id.Proposer
                 ? null
                 : new(OutcomeCode.LeaseRenewed, Why.RestartedSinceRelease.Of(c.Node, led.Lease.LastRenewalIndex))),
-        Promoted<FollowRemote>("what the cluster acknowledged ends there", static (_, led, c) =>
+        Promoted<FollowRemote>("the shutdown checkpoint is known and is on the current timeline", static (_, led, c) =>
             c.Timeline == led.Promotion.Timeline && c.ShutdownLsn.IsValid
                 ? null
                 : new(OutcomeCode.Invalid, Why.NoEnd.Of(c.Timeline, c.ShutdownLsn, led.Promotion.Timeline))),
@@ -170,11 +170,11 @@ internal static class ClusterGuards
 
     private static ImmutableArray<Guard> Follows =>
     [
-        Leased<ReportStandbyLeader>("the cluster follows another", static (asked, _, _) =>
+        Leased<ReportStandbyLeader>("the cluster is a standby cluster", static (asked, _, _) =>
             asked.State.IsStandbyCluster ? null : new(OutcomeCode.RequestConflict, Why.NobodyToFollow.Of())),
-        Leased<ReportStandbyLeader>("its timeline and the history of it are known",
+        Leased<ReportStandbyLeader>("the timeline and its history are known",
             static (_, _, c) => WhyNoHistory(c) is { } problem ? new(OutcomeCode.Invalid, problem) : null),
-        Leased<ReportStandbyLeader>("the holder has renewed since it was elected", static (_, lease, c) =>
+        Leased<ReportStandbyLeader>("the leader has renewed the lease since its election", static (_, lease, c) =>
             lease.OwnRenewal ? null : new(OutcomeCode.NotReady, Why.HolderNotRenewed.Of(c.Node, c.Epoch))),
     ];
 
@@ -196,7 +196,7 @@ internal static class ClusterGuards
         IsVacancy<TCommand>(c => named(c).Vacancy),
         Open<TCommand>("the node is a member", (asked, _, c) =>
             asked.State.Members.ContainsKey(named(c).Node) ? null : new(OutcomeCode.UnknownNode, Why.UnknownMember.Of(named(c).Node))),
-        Open<TCommand>("no newer answer of the same life of its agent came before it", (asked, vacancy, c) =>
+        Open<TCommand>("no newer response from the same agent process was applied", (asked, vacancy, c) =>
             vacancy.NewestAnswers.TryGetValue(named(c).Node, out CommandId newest) && asked.IsOvertakenBy(newest)
                 ? new(OutcomeCode.TooOld, Why.AnswerOvertaken.Of(named(c).Node, newest, asked.Id))
                 : null),
@@ -205,14 +205,14 @@ internal static class ClusterGuards
     private static ImmutableArray<Guard> Holds<TCommand>(Func<TCommand, (Epoch Epoch, NodeName Node)> named)
         where TCommand : Command =>
     [
-        Leased<TCommand>("its epoch is in force", (_, lease, c) =>
+        Leased<TCommand>("the command names the current epoch", (_, lease, c) =>
             lease.Epoch == named(c).Epoch ? null : new(OutcomeCode.StaleEpoch, Why.OtherHoldersEpoch.Of(lease.Epoch, lease.Holder, named(c).Epoch))),
-        Leased<TCommand>("the node holds it", (_, lease, c) =>
+        Leased<TCommand>("the member holds the lease", (_, lease, c) =>
             lease.Holder == named(c).Node ? null : new(OutcomeCode.NotHolder, Why.NotHolder.Of(lease.Holder, named(c).Epoch, named(c).Node))),
     ];
 
     private static Guard IsVacancy<TCommand>(Func<TCommand, VacancyId> named)
-        where TCommand : Command => Open<TCommand>("it speaks of the open vacancy", (_, vacancy, c) =>
+        where TCommand : Command => Open<TCommand>("the command refers to the open leader election", (_, vacancy, c) =>
             vacancy.Id == named(c) ? null : new(OutcomeCode.StaleVacancy, Why.OtherVacancy.Of(vacancy.Id, named(c))));
 
     private static Guard Open<TCommand>(string condition, Func<Asked, Vacancy, TCommand, Refusal?> refuse)

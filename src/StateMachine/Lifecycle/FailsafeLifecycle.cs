@@ -37,36 +37,36 @@ public static class FailsafeLifecycle
     public static LifecycleTable<FailsafeState, FailsafeTrigger> Table { get; } = new(
         [
             new(FailsafeState.Off, FailsafeTrigger.Set, FailsafeState.On, "failsafe.topology",
-                "without a quorum the primary may go on as long as all of these members agree"),
-            new(FailsafeState.Off, FailsafeTrigger.TurnOff, FailsafeState.Off, "failsafe.topology", "there is none, as before"),
-            new(FailsafeState.On, FailsafeTrigger.Set, FailsafeState.On, "failsafe.topology", "members came, left or have another address"),
+                "the primary may continue without a quorum while all of these members confirm its leadership"),
+            new(FailsafeState.Off, FailsafeTrigger.TurnOff, FailsafeState.Off, "failsafe.topology", "failsafe mode stays off"),
+            new(FailsafeState.On, FailsafeTrigger.Set, FailsafeState.On, "failsafe.topology", "a member joined, left or changed its address"),
             new(FailsafeState.On, FailsafeTrigger.TurnOff, FailsafeState.Off, "failsafe.topology",
                 "failsafe mode is off: without a quorum the primary stops"),
             new(FailsafeState.On, FailsafeTrigger.Remove, FailsafeState.Off, "failsafe.topology",
-                "nobody leads, and the last member that could is none any more"),
+                "the last member of the topology was removed while the cluster had no leader"),
             new(FailsafeState.On, FailsafeTrigger.Forget, FailsafeState.Off, "failsafe.topology",
-                "the group was formed anew: all other nodes were stopped, and nobody relies on their promises"),
-            new(FailsafeState.On, FailsafeTrigger.Wipe, FailsafeState.Off, "cluster.wipe", "there is no cluster any more"),
+                "the Raft group was re-created, so earlier failsafe acknowledgements no longer apply"),
+            new(FailsafeState.On, FailsafeTrigger.Wipe, FailsafeState.Off, "cluster.wipe", "an operator removed the cluster"),
         ],
         new Dictionary<FailsafeTrigger, ImmutableArray<Guard>> { [FailsafeTrigger.Set] = Conditions, [FailsafeTrigger.TurnOff] = Conditions },
         static (_, asked) => ClusterLifecycle.Illegal(asked));
 
     private static ImmutableArray<Guard> Conditions =>
     [
-        Guard.For<SetFailsafeTopology>("somebody leads", static (asked, _) => asked.State.Lease is null ? ClusterLifecycle.Illegal(asked) : null),
+        Guard.For<SetFailsafeTopology>("the cluster has a leader", static (asked, _) => asked.State.Lease is null ? ClusterLifecycle.Illegal(asked) : null),
         ClusterGuards.InForce<SetFailsafeTopology>(static c => c.Epoch),
-        ClusterGuards.Leased<SetFailsafeTopology>("the holder has renewed since it was elected", static (_, lease, c) =>
+        ClusterGuards.Leased<SetFailsafeTopology>("the leader has renewed the lease since its election", static (_, lease, c) =>
             lease.OwnRenewal ? null : new(OutcomeCode.NotReady, Why.HolderNotRenewed.Of(lease.Holder, c.Epoch))),
         // That agent must know every topology that may be in force: it asks all of their members.
-        ClusterGuards.Leased<SetFailsafeTopology>("the present life of the holder's agent sent it", static (asked, lease, _) =>
+        ClusterGuards.Leased<SetFailsafeTopology>("the leader's current agent process sent the command", static (asked, lease, _) =>
             lease.RenewedBy.Proposer == asked.Id.Proposer
                 ? null
                 : new(OutcomeCode.LeaseRenewed, Why.RestartedSinceTopology.Of(lease.Holder, lease.LastRenewalIndex))),
-        ClusterGuards.Leased<SetFailsafeTopology>("the topology is the one that the primary knew", static (asked, _, c) =>
+        ClusterGuards.Leased<SetFailsafeTopology>("the command refers to the current topology version", static (asked, _, c) =>
             asked.State.FailsafeVersion == c.ExpectedVersion
                 ? null
                 : new(OutcomeCode.StaleVersion, Why.OtherTopology.Of(asked.State.FailsafeVersion, c.ExpectedVersion))),
-        ClusterGuards.Leased<SetFailsafeTopology>("the holder is one of the members, if there are any", static (_, lease, c) =>
+        ClusterGuards.Leased<SetFailsafeTopology>("the topology is empty or includes the leader", static (_, lease, c) =>
             c.Topology.IsEmpty || c.Topology.ContainsKey(lease.Holder) ? null : new(OutcomeCode.Invalid, Why.TopologyWithoutHolder.Of(lease.Holder))),
     ];
 

@@ -37,16 +37,16 @@ public static class FollowingLifecycle
     public static LifecycleTable<FollowingState, FollowingTrigger> Table { get; } = new(
         [
             new(FollowingState.Nobody, FollowingTrigger.Ask, FollowingState.Demoting, "cluster.ask-remote",
-                "the configuration names a remote primary; the cluster's own writes until it has stopped"),
+                "the configuration names a remote primary; the local primary accepts writes until it stops"),
             new(FollowingState.Nobody, FollowingTrigger.Begin, FollowingState.Remote, "cluster.follow-remote",
-                "the cluster began with data that follow a remote primary"),
-            new(FollowingState.Demoting, FollowingTrigger.Begin, FollowingState.Remote, "cluster.follow-remote", "the cluster's own primary has stopped"),
+                "the cluster was initialized as a standby cluster"),
+            new(FollowingState.Demoting, FollowingTrigger.Begin, FollowingState.Remote, "cluster.follow-remote", "the local primary has stopped"),
             new(FollowingState.Demoting, FollowingTrigger.Leave, FollowingState.Nobody, "cluster.leave-remote",
                 "the configuration was changed back before the primary had stopped"),
             new(FollowingState.Remote, FollowingTrigger.Leave, FollowingState.Nobody, "cluster.leave-remote",
-                "the configuration names none any more, and the leader is to be promoted"),
-            new(FollowingState.Demoting, FollowingTrigger.Wipe, FollowingState.Nobody, "cluster.wipe", "there is no cluster any more"),
-            new(FollowingState.Remote, FollowingTrigger.Wipe, FollowingState.Nobody, "cluster.wipe", "there is no cluster any more"),
+                "the configuration no longer names a remote primary; the leader will be promoted"),
+            new(FollowingState.Demoting, FollowingTrigger.Wipe, FollowingState.Nobody, "cluster.wipe", "an operator removed the cluster"),
+            new(FollowingState.Remote, FollowingTrigger.Wipe, FollowingState.Nobody, "cluster.wipe", "an operator removed the cluster"),
         ],
         new Dictionary<FollowingTrigger, ImmutableArray<Guard>>(),
         static (_, asked) => ClusterLifecycle.Illegal(asked));

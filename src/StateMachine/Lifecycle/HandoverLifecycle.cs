@@ -41,35 +41,35 @@ public static class HandoverLifecycle
     public static LifecycleTable<HandoverState, HandoverTrigger> Table { get; } = new(
         [
             new(HandoverState.None, HandoverTrigger.Request, HandoverState.UnderWay, "failover.request",
-                "the leader stops for the candidate, or an election is open to it first"),
-            new(HandoverState.None, HandoverTrigger.Schedule, HandoverState.Scheduled, "failover.request", "the leader waits for the time"),
-            new(HandoverState.Scheduled, HandoverTrigger.Request, HandoverState.UnderWay, "failover.request", "what is wanted now replaces what was scheduled"),
-            new(HandoverState.Scheduled, HandoverTrigger.Schedule, HandoverState.Scheduled, "failover.request", "the newer time counts"),
+                "the leader stops for the candidate, or the open leader election prefers the candidate"),
+            new(HandoverState.None, HandoverTrigger.Schedule, HandoverState.Scheduled, "failover.request", "the leader waits for the scheduled time"),
+            new(HandoverState.Scheduled, HandoverTrigger.Request, HandoverState.UnderWay, "failover.request", "an immediate request replaces the scheduled request"),
+            new(HandoverState.Scheduled, HandoverTrigger.Schedule, HandoverState.Scheduled, "failover.request", "the new schedule replaces the previous schedule"),
             new(HandoverState.UnderWay, HandoverTrigger.Request, HandoverState.UnderWay, "failover.request",
-                "nobody leads, and the node that was named may be unable to: the newer request counts"),
-            new(HandoverState.Scheduled, HandoverTrigger.Clear, HandoverState.None, "failover.clear", "it was dropped, or its time is over"),
-            new(HandoverState.UnderWay, HandoverTrigger.Clear, HandoverState.None, "failover.clear", "it was dropped, or the leader did not find a way"),
+                "while the cluster has no leader, a new request replaces the previous request"),
+            new(HandoverState.Scheduled, HandoverTrigger.Clear, HandoverState.None, "failover.clear", "the request was cancelled or missed its scheduled time"),
+            new(HandoverState.UnderWay, HandoverTrigger.Clear, HandoverState.None, "failover.clear", "the request was cancelled, or the leader could not carry it out"),
             new(HandoverState.Scheduled, HandoverTrigger.Elect, HandoverState.None, "election.won",
-                "the candidate leads already, or another leader than the one that it names"),
-            new(HandoverState.UnderWay, HandoverTrigger.Elect, HandoverState.None, "election.won", "somebody was elected"),
-            new(HandoverState.Scheduled, HandoverTrigger.Remove, HandoverState.None, "failover.clear", "the node that it names is no member any more"),
-            new(HandoverState.UnderWay, HandoverTrigger.Remove, HandoverState.None, "failover.clear", "the node that it names is no member any more"),
-            new(HandoverState.Scheduled, HandoverTrigger.Wipe, HandoverState.None, "cluster.wipe", "there is no cluster any more"),
-            new(HandoverState.UnderWay, HandoverTrigger.Wipe, HandoverState.None, "cluster.wipe", "there is no cluster any more"),
+                "the new leader is the candidate, or is not the leader named in the request"),
+            new(HandoverState.UnderWay, HandoverTrigger.Elect, HandoverState.None, "election.won", "a leader was elected"),
+            new(HandoverState.Scheduled, HandoverTrigger.Remove, HandoverState.None, "failover.clear", "a member named in the request was removed"),
+            new(HandoverState.UnderWay, HandoverTrigger.Remove, HandoverState.None, "failover.clear", "a member named in the request was removed"),
+            new(HandoverState.Scheduled, HandoverTrigger.Wipe, HandoverState.None, "cluster.wipe", "an operator removed the cluster"),
+            new(HandoverState.UnderWay, HandoverTrigger.Wipe, HandoverState.None, "cluster.wipe", "an operator removed the cluster"),
         ],
         new Dictionary<HandoverTrigger, ImmutableArray<Guard>>
         {
             [HandoverTrigger.Request] =
             [
                 .. Requests,
-                For("no other is under way while somebody leads", static (state, _) =>
+                For("no other request is in progress, unless the cluster has no leader", static (state, _) =>
                     state.Handover is { ScheduledAtUnixMs: null } pending
                         && (state.Leader is not null || state.FeatureLevel < ClusterStateMachine.LongMemoryLevel)
                         ? UnderWay(pending)
                         : null),
             ],
             [HandoverTrigger.Schedule] = Requests,
-            [HandoverTrigger.Clear] = [new("it is the request that is pending", IsAnother)],
+            [HandoverTrigger.Clear] = [new("the command refers to the pending request", IsAnother)],
         },
         WithoutRow);
 
@@ -79,19 +79,19 @@ public static class HandoverLifecycle
             state.Leadership.Phase is ClusterPhase.Uninitialized or ClusterPhase.Initializing ? ClusterLifecycle.Illegal(new(state, c)) : null),
         For("the candidate is a member", static (state, c) =>
             c.Candidate is { } wanted && !state.Members.ContainsKey(wanted) ? new(OutcomeCode.UnknownNode, Why.UnknownCandidate.Of(wanted)) : null),
-        For("a failover has a candidate and no time", static (_, c) =>
+        For("a failover names a candidate and is not scheduled", static (_, c) =>
             c.Kind == HandoverKind.Failover && (c.Candidate is null || c.ScheduledAtUnixMs is not null)
                 ? new(OutcomeCode.Invalid, Why.FailoverNeedsCandidate.Of())
                 : null),
-        For("in pause there is a candidate", static (state, c) =>
+        For("during a cluster pause, the request names a candidate", static (state, c) =>
             c.Candidate is null && state.Settings.Pause ? new(OutcomeCode.RequestConflict, Why.PausedNeedsCandidate.Of()) : null),
-        For("a switchover has a leader to switch over from", static (state, c) =>
+        For("for a switchover, the cluster has a leader", static (state, c) =>
             c.Kind == HandoverKind.Switchover && state.Leader is null ? new(OutcomeCode.NotReady, Why.NoLeader.Of()) : null),
-        For("the leader is the one that is named", static (state, c) =>
+        For("the leader named in the request is the current leader", static (state, c) =>
             c.Leader is { } named && state.Leader is { } leader && named != leader
                 ? new(OutcomeCode.RequestConflict, Why.OtherLeader.Of(leader, named))
                 : null),
-        For("the candidate does not lead already", static (state, c) =>
+        For("the candidate is not already the leader", static (state, c) =>
             c.Candidate is { } self && self == state.Leader ? new(OutcomeCode.RequestConflict, Why.LeadsAlready.Of(self)) : null),
     ];
 

@@ -36,14 +36,14 @@ public static class InitializationLifecycle
     /// <summary>The table.</summary>
     public static LifecycleTable<ClusterPhase, InitializationTrigger> Table { get; } = new([
         new(ClusterPhase.Uninitialized, InitializationTrigger.Claim, ClusterPhase.Initializing, "init.claim",
-            "a node may create or adopt the cluster; nobody else may at the same time"),
-        new(ClusterPhase.Initializing, InitializationTrigger.KeepClaim, ClusterPhase.Initializing, "init.keep-claim", "the claimant is still at work"),
+            "one member gets the exclusive right (claim) to bootstrap or adopt the cluster"),
+        new(ClusterPhase.Initializing, InitializationTrigger.KeepClaim, ClusterPhase.Initializing, "init.keep-claim", "the initializing member renewed its claim"),
         new(ClusterPhase.Initializing, InitializationTrigger.AbandonClaim, ClusterPhase.Uninitialized, "init.abandon",
-            "the bootstrap failed and the claim was given back"),
-        new(ClusterPhase.Initializing, InitializationTrigger.ExpireClaim, ClusterPhase.Uninitialized, "init.expire", "the claimant stopped renewing its claim"),
-        new(ClusterPhase.Initializing, InitializationTrigger.CompleteAsLeader, ClusterPhase.Elected, "init.complete", "the cluster exists; its creator leads"),
+            "the bootstrap failed and the member released its claim"),
+        new(ClusterPhase.Initializing, InitializationTrigger.ExpireClaim, ClusterPhase.Uninitialized, "init.expire", "the initializing member stopped renewing its claim"),
+        new(ClusterPhase.Initializing, InitializationTrigger.CompleteAsLeader, ClusterPhase.Elected, "init.complete", "the cluster exists; the initializing member is the leader"),
         new(ClusterPhase.Initializing, InitializationTrigger.CompleteWithElection, ClusterPhase.Vacant, "init.adopt",
-            "existing standbys were adopted; an election decides"),
+            "existing standbys were adopted; a leader election follows"),
         new(ClusterPhase.Initializing, InitializationTrigger.Wipe, ClusterPhase.Uninitialized, "cluster.wipe", "an operator removed the cluster"),
     ], Guards, static (_, asked) => ClusterLifecycle.Illegal(asked));
 
@@ -52,7 +52,7 @@ public static class InitializationLifecycle
         [InitializationTrigger.Claim] =
         [
             HasTerm,
-            Guard.For<ClaimInitialization>("all initial members have reported, and nobody's data would be passed over", static (asked, c) =>
+            Guard.For<ClaimInitialization>("all initial members have reported, and no other member has data that must be adopted instead", static (asked, c) =>
                 asked.State.Leadership is Uninitialized && WhyNotReady(asked.State, c) is { } why ? new(OutcomeCode.NotReady, why) : null),
         ],
         [InitializationTrigger.KeepClaim] = [HasTerm, IsClaimant<ClaimInitialization>(static c => (c.ClaimIndex, c.Node))],
@@ -60,7 +60,7 @@ public static class InitializationLifecycle
         [InitializationTrigger.ExpireClaim] =
         [
             IsClaim<ExpireInitialization>(static c => c.ClaimIndex),
-            Claimed<ExpireInitialization>("it was not renewed since", static (_, claim, c) => claim.LastRenewalIndex == c.LastRenewalIndex
+            Claimed<ExpireInitialization>("the claim was not renewed in the meantime", static (_, claim, c) => claim.LastRenewalIndex == c.LastRenewalIndex
                 ? null
                 : new(OutcomeCode.LeaseRenewed, Why.ClaimRenewed.Of(claim.LastRenewalIndex, c.LastRenewalIndex))),
         ],
@@ -68,26 +68,26 @@ public static class InitializationLifecycle
         [InitializationTrigger.CompleteWithElection] = Completes,
     };
 
-    private static Guard HasTerm => Guard.For<ClaimInitialization>("the claim ends by itself", static (_, c) =>
+    private static Guard HasTerm => Guard.For<ClaimInitialization>("the claim has a positive ttl", static (_, c) =>
         c.TtlMs > 0 ? null : new(OutcomeCode.Invalid, Why.ClaimTtl.Of(c.TtlMs)));
 
     private static ImmutableArray<Guard> Completes =>
     [
         IsClaimant<CompleteInitialization>(static c => (c.ClaimIndex, c.Node)),
-        Claimed<CompleteInitialization>("the data have a system identifier", static (_, _, c) =>
+        Claimed<CompleteInitialization>("the data has a system identifier", static (_, _, c) =>
             c.SystemIdentifier == 0 ? new(OutcomeCode.Invalid, Why.NoSystemIdentifier.Of()) : null),
-        Claimed<CompleteInitialization>("the first configuration is valid", static (asked, _, c) =>
+        Claimed<CompleteInitialization>("the initial dynamic configuration is valid", static (asked, _, c) =>
             ClusterStateMachine.ConfigProblem(asked.State, c.ConfigJson, ClusterStateMachine.FirstConfigurationLevel(asked.State)) is { } problem
                 ? new(OutcomeCode.InvalidConfiguration, problem)
                 : null),
     ];
 
     private static Guard IsClaim<TCommand>(Func<TCommand, long> named)
-        where TCommand : Command => Claimed<TCommand>("it speaks of the claim in force", (_, claim, c) =>
+        where TCommand : Command => Claimed<TCommand>("the command refers to the current claim", (_, claim, c) =>
             claim.ClaimIndex == named(c) ? null : new(OutcomeCode.StaleEpoch, Why.OtherClaim.Of(claim.ClaimIndex, named(c))));
 
     private static Guard IsClaimant<TCommand>(Func<TCommand, (long ClaimIndex, NodeName Node)> named)
-        where TCommand : Command => Claimed<TCommand>("the node has the claim in force", (_, claim, c) =>
+        where TCommand : Command => Claimed<TCommand>("the member holds the current claim", (_, claim, c) =>
             (claim.ClaimIndex, claim.Node) == named(c)
                 ? null
                 : new(OutcomeCode.StaleEpoch, Why.OtherClaimant.Of(claim.ClaimIndex, claim.Node, named(c).ClaimIndex, named(c).Node)));

@@ -25,21 +25,21 @@ public static class MemberLifecycle
 {
     /// <summary>The table.</summary>
     public static LifecycleTable<MemberPresence, MemberTrigger> Table { get; } = new([
-        new(MemberPresence.Unknown, MemberTrigger.Touch, MemberPresence.Alive, "member.join", "its first report"),
-        new(MemberPresence.Alive, MemberTrigger.Touch, MemberPresence.Alive, "member.touch", "a further report"),
-        new(MemberPresence.Alive, MemberTrigger.Expire, MemberPresence.Silent, "member.silent", "no report for ttl"),
-        new(MemberPresence.Silent, MemberTrigger.Touch, MemberPresence.Alive, "member.return", "it reports again"),
-        new(MemberPresence.Silent, MemberTrigger.ReleaseSlot, MemberPresence.Silent, "member.release-slot", "no WAL is kept for it until it reports again"),
-        new(MemberPresence.Alive, MemberTrigger.Remove, MemberPresence.Unknown, "member.remove", "an operator removed it"),
-        new(MemberPresence.Silent, MemberTrigger.Remove, MemberPresence.Unknown, "member.remove", "an operator removed it"),
+        new(MemberPresence.Unknown, MemberTrigger.Touch, MemberPresence.Alive, "member.join", "the member sent its first report"),
+        new(MemberPresence.Alive, MemberTrigger.Touch, MemberPresence.Alive, "member.touch", "the member sent another report"),
+        new(MemberPresence.Alive, MemberTrigger.Expire, MemberPresence.Silent, "member.silent", "the member has not reported within ttl"),
+        new(MemberPresence.Silent, MemberTrigger.Touch, MemberPresence.Alive, "member.return", "the member reports again"),
+        new(MemberPresence.Silent, MemberTrigger.ReleaseSlot, MemberPresence.Silent, "member.release-slot", "no WAL is retained for the member until it reports again"),
+        new(MemberPresence.Alive, MemberTrigger.Remove, MemberPresence.Unknown, "member.remove", "an operator removed the member"),
+        new(MemberPresence.Silent, MemberTrigger.Remove, MemberPresence.Unknown, "member.remove", "an operator removed the member"),
     ],
     new Dictionary<MemberTrigger, ImmutableArray<Guard>>
     {
         [MemberTrigger.Touch] =
         [
-            Guard.For<TouchMember>("it is a registered node with PostgreSQL", static (asked, c) =>
+            Guard.For<TouchMember>("the node is registered and is not a witness", static (asked, c) =>
                 asked.State.Peers.GetValueOrDefault(c.Node) is { Kind: PeerKind.Data } ? null : new(OutcomeCode.UnknownNode, Why.NoDataNode.Of(c.Node))),
-            Guard.For<TouchMember>("no newer report of the same life of its agent came before it", static (asked, c) =>
+            Guard.For<TouchMember>("no newer report from the same agent process was applied", static (asked, c) =>
                 asked.State.Members.TryGetValue(c.Node, out Member? member) && asked.IsOvertakenBy(member.LastTouch)
                     ? new(OutcomeCode.TooOld, Why.ReportOvertaken.Of(c.Node, member.LastTouch, asked.Id))
                     : null),
@@ -48,10 +48,10 @@ public static class MemberLifecycle
         [MemberTrigger.ReleaseSlot] =
         [
             .. Unheard<ReleaseMemberSlot>(static c => (c.Node, c.LastTouchIndex)),
-            Guard.For<ReleaseMemberSlot>("every member's program knows of it", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.SlotsLevel
+            Guard.For<ReleaseMemberSlot>("the feature level supports releasing member slots", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.SlotsLevel
                 ? null
                 : new(OutcomeCode.FeatureLevel, Why.SlotsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.SlotsLevel))),
-            Guard.For<ReleaseMemberSlot>("it is neither fenced nor in maintenance", static (asked, c) =>
+            Guard.For<ReleaseMemberSlot>("the member is neither manually fenced nor in node maintenance", static (asked, c) =>
                 asked.State.Members.GetValueOrDefault(c.Node) is { Presence: MemberPresence.Silent, IsSetAside: true }
                     ? new(OutcomeCode.RequestConflict, Why.SlotIsKept.Of(c.Node))
                     : null),
@@ -69,9 +69,9 @@ public static class MemberLifecycle
     private static ImmutableArray<Guard> Unheard<TCommand>(Func<TCommand, (NodeName Node, long LastTouchIndex)> named)
         where TCommand : Command =>
     [
-        Guard.For<TCommand>("it is a member", (asked, c) =>
+        Guard.For<TCommand>("the node is a member", (asked, c) =>
             asked.State.Members.ContainsKey(named(c).Node) ? null : new(OutcomeCode.UnknownNode, Why.UnknownMember.Of(named(c).Node))),
-        Guard.For<TCommand>("it has not reported since", (asked, c) =>
+        Guard.For<TCommand>("the member has not reported in the meantime", (asked, c) =>
             asked.State.Members.GetValueOrDefault(named(c).Node) is { } member && member.LastTouchIndex != named(c).LastTouchIndex
                 ? new(OutcomeCode.LeaseRenewed, Why.ReportedSince.Of(member.Name, member.LastTouchIndex, named(c).LastTouchIndex))
                 : null),

@@ -35,26 +35,26 @@ public static class ModeLifecycle
     /// <summary>The table.</summary>
     public static LifecycleTable<ModeState, ModeTrigger> Table { get; } = new(
         [
-            new(ModeState.Off, ModeTrigger.Set, ModeState.On, "mode.set", "an operator orders it"),
-            new(ModeState.On, ModeTrigger.Set, ModeState.On, "mode.set", "the newer order counts, with its own end and reason"),
-            new(ModeState.On, ModeTrigger.End, ModeState.Off, "mode.end", "an operator takes it back"),
-            new(ModeState.On, ModeTrigger.Expire, ModeState.Off, "mode.expire", "its time is over"),
-            new(ModeState.On, ModeTrigger.Remove, ModeState.Off, "peer.remove", "the member is none any more"),
+            new(ModeState.Off, ModeTrigger.Set, ModeState.On, "mode.set", "an operator turned the mode on"),
+            new(ModeState.On, ModeTrigger.Set, ModeState.On, "mode.set", "a new request replaces the end time and the reason"),
+            new(ModeState.On, ModeTrigger.End, ModeState.Off, "mode.end", "an operator turned the mode off"),
+            new(ModeState.On, ModeTrigger.Expire, ModeState.Off, "mode.expire", "the end time has passed"),
+            new(ModeState.On, ModeTrigger.Remove, ModeState.Off, "peer.remove", "the member was removed"),
         ],
         new Dictionary<ModeTrigger, ImmutableArray<Guard>>
         {
             [ModeTrigger.Set] =
             [
                 IsKnown,
-                Guard.For<SetNodeMode>("its end lies ahead", static (asked, c) =>
+                Guard.For<SetNodeMode>("the end time is in the future", static (asked, c) =>
                     c.UntilUnixMs is { } until && until <= asked.UnixMs ? new(OutcomeCode.Invalid, Why.ModeIsPast.Of(ModeOrder.Utc(until))) : null),
                 Guard.For<SetNodeMode>("the cluster exists", static (asked, _) =>
                     asked.State.Leadership.Phase is ClusterPhase.Uninitialized or ClusterPhase.Initializing ? ClusterLifecycle.Illegal(asked) : null),
-                Guard.For<SetNodeMode>("leadership was handed over before maintenance", static (asked, c) =>
+                Guard.For<SetNodeMode>("a member that enters node maintenance is not the leader", static (asked, c) =>
                     c.Mode == NodeMode.Maintenance && asked.State.Leader == c.Node && asked.State.Members[c.Node].Maintenance is null
                         ? new(OutcomeCode.RequestConflict, Why.MaintenanceOfLeader.Of(c.Node))
                         : null),
-                Guard.For<SetNodeMode>("a leader is fenced only while another may be elected", static (asked, c) =>
+                Guard.For<SetNodeMode>("the leader is not manually fenced during a cluster pause", static (asked, c) =>
                     c.Mode == NodeMode.Fence && asked.State.Leader == c.Node && asked.State.Settings.Pause
                         ? new(OutcomeCode.RequestConflict, Why.FenceInPause.Of(c.Node))
                         : null),
@@ -63,7 +63,7 @@ public static class ModeLifecycle
             [ModeTrigger.Expire] =
             [
                 IsKnown, IsInForce,
-                Guard.For<EndNodeMode>("its time is over", static (asked, c) =>
+                Guard.For<EndNodeMode>("the end time has passed", static (asked, c) =>
                     asked.State.Members[c.Node].OrderOf(c.Mode) is { } order && !order.IsOver(asked.UnixMs)
                         ? new(OutcomeCode.NotReady, Why.ModeNotOver.Of(c.Node, c.Mode.ToString().ToLowerInvariant()))
                         : null),
@@ -76,7 +76,7 @@ public static class ModeLifecycle
     /// <summary>The state that an order is in.</summary>
     public static ModeState StateOf(ModeOrder? order) => order is null ? ModeState.Off : ModeState.On;
 
-    private static Guard IsKnown => new("every member's program knows such orders, and the node is a member", static asked =>
+    private static Guard IsKnown => new("the feature level supports these modes, and the node is a member", static asked =>
     {
         NodeName? node = asked.Command switch { SetNodeMode c => c.Node, EndNodeMode c => c.Node, _ => null };
         return node is not { } named ? null
@@ -86,7 +86,7 @@ public static class ModeLifecycle
             : new(OutcomeCode.UnknownNode, Why.UnknownMember.Of(named));
     });
 
-    private static Guard IsInForce => Guard.For<EndNodeMode>("it is the order in force", static (asked, c) =>
+    private static Guard IsInForce => Guard.For<EndNodeMode>("the command refers to the current request", static (asked, c) =>
         c.RequestIndex != 0 && asked.State.Members[c.Node].OrderOf(c.Mode) is { } order && order.RequestIndex != c.RequestIndex
             ? new(OutcomeCode.StaleVersion, Why.OtherMode.Of(order.RequestIndex, c.RequestIndex))
             : null);

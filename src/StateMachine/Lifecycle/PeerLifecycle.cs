@@ -31,27 +31,27 @@ public static class PeerLifecycle
     /// <summary>The table.</summary>
     public static LifecycleTable<PeerState, PeerTrigger> Table { get; } = new(
         [
-            new(PeerState.Unknown, PeerTrigger.Register, PeerState.Registered, "peer.register", "a node of the Raft group says who it is"),
-            new(PeerState.Registered, PeerTrigger.Register, PeerState.Registered, "peer.register", "its REST API has another address"),
-            new(PeerState.Registered, PeerTrigger.Remove, PeerState.Unknown, "peer.remove", "an operator removed it"),
+            new(PeerState.Unknown, PeerTrigger.Register, PeerState.Registered, "peer.register", "a voter registered its name and addresses"),
+            new(PeerState.Registered, PeerTrigger.Register, PeerState.Registered, "peer.register", "the voter's REST API address changed"),
+            new(PeerState.Registered, PeerTrigger.Remove, PeerState.Unknown, "peer.remove", "an operator removed the voter"),
         ],
         new Dictionary<PeerTrigger, ImmutableArray<Guard>>
         {
             [PeerTrigger.Register] =
             [
-                Guard.For<RegisterPeer>("it has a name and a Raft address", static (_, c) =>
+                Guard.For<RegisterPeer>("the voter has a name and a Raft address", static (_, c) =>
                     c.Peer.Name.Value.Length == 0 || c.Peer.RaftAddress.Length == 0 ? new(OutcomeCode.Invalid, Why.PeerIncomplete.Of()) : null),
-                Guard.For<RegisterPeer>("its name is not that of a node with another Raft address, or of another kind", WhyNotTheSame),
-                Guard.For<RegisterPeer>("its Raft address is not another node's", static (asked, c) =>
+                Guard.For<RegisterPeer>("the name is not registered with another Raft address or role (witness or data node)", WhyNotTheSame),
+                Guard.For<RegisterPeer>("no other voter has the same Raft address", static (asked, c) =>
                     asked.State.Peers.Values.FirstOrDefault(known => known.RaftAddress == c.Peer.RaftAddress && known.Name != c.Peer.Name) is { } other
                         ? new(OutcomeCode.NameTaken, Why.AddressTaken.Of(c.Peer.RaftAddress, other.Name))
                         : null),
             ],
             [PeerTrigger.Remove] =
             [
-                Guard.For<RemovePeer>("it is registered", static (asked, c) =>
+                Guard.For<RemovePeer>("the voter is registered", static (asked, c) =>
                     asked.State.Peers.ContainsKey(c.Node) ? null : new(OutcomeCode.UnknownNode, Why.UnknownPeer.Of(c.Node))),
-                Guard.For<RemovePeer>("an operator's word that PostgreSQL is stopped there speaks of the open vacancy", static (asked, c) =>
+                Guard.For<RemovePeer>("an operator's confirmation that PostgreSQL is stopped refers to the open leader election", static (asked, c) =>
                 {
                     if (c.Stopped is not { } named) return null;
                     if (asked.State.FeatureLevel < ClusterStateMachine.LongMemoryLevel)
@@ -60,7 +60,7 @@ public static class PeerLifecycle
                     VacancyId open = asked.State.Vacancy?.Id ?? default;
                     return open == named ? null : new(OutcomeCode.StaleVacancy, Why.OtherVacancy.Of(open, named));
                 }),
-                Guard.For<RemovePeer>("it neither leads nor initializes the cluster, and is not the last of a failsafe topology whose primary may still write",
+                Guard.For<RemovePeer>("the voter is not the leader, is not initializing the cluster, and is not the last member of a failsafe topology whose primary may still accept writes",
                     static (asked, c) => ClusterStateMachine.WhyNotRemoved(asked.State, c.Node, c.Stopped is not null)),
             ],
         },

@@ -34,21 +34,21 @@ public static class RestartLifecycle
     public static LifecycleTable<RestartState, RestartTrigger> Table { get; } = new(
         [
             new(RestartState.None, RestartTrigger.Schedule, RestartState.Scheduled, "restart.schedule",
-                "the member restarts PostgreSQL at that time, if the conditions hold then"),
-            new(RestartState.Scheduled, RestartTrigger.Clear, RestartState.None, "restart.clear", "it is done, was dropped, or its conditions did not hold"),
-            new(RestartState.Scheduled, RestartTrigger.Remove, RestartState.None, "peer.remove", "the member is none any more"),
+                "the member will restart PostgreSQL at the scheduled time if the restart conditions are met"),
+            new(RestartState.Scheduled, RestartTrigger.Clear, RestartState.None, "restart.clear", "the restart finished, was cancelled, or did not meet its conditions"),
+            new(RestartState.Scheduled, RestartTrigger.Remove, RestartState.None, "peer.remove", "the member was removed"),
         ],
         new Dictionary<RestartTrigger, ImmutableArray<Guard>>
         {
             [RestartTrigger.Schedule] =
             [
                 new("the node is a member", static asked => MemberOf(asked) is null ? new(OutcomeCode.UnknownNode, Why.UnknownMember.Of(NodeOf(asked))) : null),
-                new("the version in its conditions can be read", static asked =>
+                new("the PostgreSQL version in the restart conditions is valid", static asked =>
                     asked.Command is ScheduleRestart { Conditions.PostgresVersion: { } version } && ServerVersionText.Problem(version, out _) is { } problem
                         ? new(OutcomeCode.Invalid, problem)
                         : null),
             ],
-            [RestartTrigger.Clear] = [new("it is the restart that is scheduled", IsAnother)],
+            [RestartTrigger.Clear] = [new("the command refers to the scheduled restart", IsAnother)],
         },
         static (_, asked) => new(OutcomeCode.RequestConflict, MemberOf(asked)?.ScheduledRestart is { } known
             ? Why.RestartScheduled.Of(NodeOf(asked), known.AtText)
@@ -62,7 +62,7 @@ public static class RestartLifecycle
         ScheduleRestart c => c.Node,
         ClearRestart c => c.Node,
         RemovePeer c => c.Node,
-        _ => throw new InvalidOperationException($"{asked.Command.GetType().Name} moves no restart."),
+        _ => throw new InvalidOperationException($"{asked.Command.GetType().Name} does not apply to a scheduled restart."),
     };
 
     private static Member? MemberOf(Asked asked) => asked.State.Members.GetValueOrDefault(NodeOf(asked));

@@ -52,19 +52,19 @@ public static class SyncSetLifecycle
     /// <summary>The table.</summary>
     public static LifecycleTable<SyncSetState, SyncSetTrigger> Table { get; } = new(
         [
-            new(SyncSetState.Off, SyncSetTrigger.TurnOn, SyncSetState.On, "sync.on", "the primary keeps a synchronous set"),
-            new(SyncSetState.Off, SyncSetTrigger.TurnOff, SyncSetState.Off, "sync.off", "it keeps none, as before"),
-            new(SyncSetState.On, SyncSetTrigger.Add, SyncSetState.On, "sync.added", "a standby may be elected, once as many others have answered as the quorum says"),
-            new(SyncSetState.On, SyncSetTrigger.Drop, SyncSetState.On, "sync.removed", "a standby is not waited for any more"),
+            new(SyncSetState.Off, SyncSetTrigger.TurnOn, SyncSetState.On, "sync.on", "the primary starts to maintain a synchronous set"),
+            new(SyncSetState.Off, SyncSetTrigger.TurnOff, SyncSetState.Off, "sync.off", "synchronous mode stays off"),
+            new(SyncSetState.On, SyncSetTrigger.Add, SyncSetState.On, "sync.added", "a standby joined the set and can be elected if enough other standbys respond"),
+            new(SyncSetState.On, SyncSetTrigger.Drop, SyncSetState.On, "sync.removed", "a standby left the set"),
             new(SyncSetState.On, SyncSetTrigger.Empty, SyncSetState.On, "sync.degraded", "only the primary has every acknowledged commit"),
-            new(SyncSetState.On, SyncSetTrigger.Count, SyncSetState.On, "sync.quorum", "more or fewer standbys must answer an election"),
-            new(SyncSetState.On, SyncSetTrigger.TurnOff, SyncSetState.Off, "sync.off", "commits wait for nobody"),
+            new(SyncSetState.On, SyncSetTrigger.Count, SyncSetState.On, "sync.quorum", "the number of standbys that must respond in a leader election changed"),
+            new(SyncSetState.On, SyncSetTrigger.TurnOff, SyncSetState.Off, "sync.off", "commits no longer wait for a standby"),
             new(SyncSetState.On, SyncSetTrigger.Elect, SyncSetState.On, "election.won",
-                "the former primary takes the winner's place, as it has every acknowledged commit too"),
-            new(SyncSetState.On, SyncSetTrigger.Remove, SyncSetState.On, "sync.removed", "it is no member any more"),
-            new(SyncSetState.On, SyncSetTrigger.Forget, SyncSetState.Off, "sync.off", "changes of it may be among the entries that are lost"),
-            new(SyncSetState.On, SyncSetTrigger.Follow, SyncSetState.Off, "sync.off", "nobody of this cluster acknowledges commits any more"),
-            new(SyncSetState.On, SyncSetTrigger.Wipe, SyncSetState.Off, "cluster.wipe", "there is no cluster any more"),
+                "the previous primary replaces the winner in the set, because it also has every acknowledged commit"),
+            new(SyncSetState.On, SyncSetTrigger.Remove, SyncSetState.On, "sync.removed", "the standby was removed from the cluster"),
+            new(SyncSetState.On, SyncSetTrigger.Forget, SyncSetState.Off, "sync.off", "lost Raft log entries may have changed the set"),
+            new(SyncSetState.On, SyncSetTrigger.Follow, SyncSetState.Off, "sync.off", "the cluster became a standby cluster and accepts no commits"),
+            new(SyncSetState.On, SyncSetTrigger.Wipe, SyncSetState.Off, "cluster.wipe", "an operator removed the cluster"),
         ],
         new[] { SyncSetTrigger.TurnOn, SyncSetTrigger.Add, SyncSetTrigger.Drop, SyncSetTrigger.Empty, SyncSetTrigger.Count, SyncSetTrigger.TurnOff }
             .ToDictionary(static trigger => trigger, static _ => Conditions),
@@ -72,26 +72,26 @@ public static class SyncSetLifecycle
 
     private static ImmutableArray<Guard> Conditions =>
     [
-        Guard.For<SetSyncState>("somebody leads", static (asked, _) => asked.State.Lease is null ? ClusterLifecycle.Illegal(asked) : null),
+        Guard.For<SetSyncState>("the cluster has a leader", static (asked, _) => asked.State.Lease is null ? ClusterLifecycle.Illegal(asked) : null),
         ClusterGuards.InForce<SetSyncState>(static c => c.Epoch),
-        ClusterGuards.Leased<SetSyncState>("the set is the one that the primary knew", static (asked, _, c) =>
+        ClusterGuards.Leased<SetSyncState>("the command refers to the current version of the set", static (asked, _, c) =>
             asked.State.Sync.Version == c.ExpectedVersion
                 ? null
                 : new(OutcomeCode.StaleVersion, Why.OtherSyncVersion.Of(asked.State.Sync.Version, c.ExpectedVersion))),
-        ClusterGuards.Leased<SetSyncState>("it is the holder's", static (_, lease, c) =>
+        ClusterGuards.Leased<SetSyncState>("the set names the current leader", static (_, lease, c) =>
             c.Leader is { } leader && leader != lease.Holder ? new(OutcomeCode.NotHolder, Why.SetOfAnother.Of(lease.Holder, leader)) : null),
-        ClusterGuards.Leased<SetSyncState>("elections can count with it",
+        ClusterGuards.Leased<SetSyncState>("the standbys and the quorum value are valid for a leader election",
             static (_, _, c) => WhyUncountable(c) is { } problem ? new(OutcomeCode.Invalid, problem) : null),
         // Whoever pledged did so for this set: what a change of it makes room for could be acknowledged without them.
-        ClusterGuards.Leased<SetSyncState>("no standby has pledged to have disconnected", static (_, lease, _) =>
+        ClusterGuards.Leased<SetSyncState>("no standby has sent a detach confirmation", static (_, lease, _) =>
             lease.Pledges is { } pledges ? new(OutcomeCode.RequestConflict, Why.SetIsPledged.Of(pledges[0].Node, lease.Holder)) : null),
         // The names in PostgreSQL were chosen by what the present life of the holder's agent knows: what an earlier one left on its way must not change the
         // set behind its back.
-        ClusterGuards.Leased<SetSyncState>("the present life of the holder's agent sent it", static (asked, lease, _) =>
+        ClusterGuards.Leased<SetSyncState>("the leader's current agent process sent the command", static (asked, lease, _) =>
             asked.State.FeatureLevel >= ClusterStateMachine.SynchronousLevel && lease.RenewedBy.Proposer != asked.Id.Proposer
                 ? new(OutcomeCode.LeaseRenewed, Why.RestartedSinceSet.Of(lease.Holder, lease.LastRenewalIndex))
                 : null),
-        ClusterGuards.Leased<SetSyncState>("the holder's data are known", static (asked, lease, c) =>
+        ClusterGuards.Leased<SetSyncState>("the leader has reported its data directory", static (asked, lease, c) =>
             c.Leader is not null && (asked.State.Members.GetValueOrDefault(lease.Holder)?.Report.Incarnation ?? Incarnation.None) == Incarnation.None
                 ? new(OutcomeCode.NotReady, Why.HoldersDataUnknown.Of(lease.Holder))
                 : null),

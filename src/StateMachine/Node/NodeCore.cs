@@ -40,7 +40,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         ProvenStopped stopped => GiveAway(stopped.Release),
         Unheld unheld => Withhold(unheld.Output),
         Interrupted => Keep(state with { Told = Unknown, Sync = state.Sync.Interrupted() }),
-        _ => throw new ArgumentException($"{input.GetType().Name} is no input of a node.", nameof(input)),
+        _ => throw new ArgumentException($"{input.GetType().Name} is not a valid node input.", nameof(input)),
     };
 
     /// <summary>First half of a turn: what the node knows after a look at the world. <see cref="Decide"/> looks at nothing else.</summary>

@@ -65,7 +65,7 @@ internal static class NodeReport
     ]);
 
     private static MemberProblem? Watchdog(NodeView world) =>
-        world.WatchdogProblem is { } problem ? new(ProblemCodes.Watchdog, $"it cannot be promoted until its watchdog works: {problem}") : null;
+        world.WatchdogProblem is { } problem ? new(ProblemCodes.Watchdog, $"this member cannot be promoted until its watchdog works: {problem}") : null;
 
     /// <summary>What the driver tells may last for days, and must not hide a disk that runs full.</summary>
     private static string Both(string told, string slots) => told.Length == 0 ? slots : slots.Length == 0 ? told : $"{told}; {slots}";

@@ -30,12 +30,12 @@ public sealed record StreamTracker(NodeName Upstream, Lsn Reached, long SinceMs)
             || world.Report.Problems.Items.Any(static known => known.Code == ProblemCodes.ReplicationRefused)) return null;
         return standby.SlotProblem.Length > 0
             ? OfSlot(Upstream.Value, standby.SlotProblem)
-            : new(ProblemCodes.NotStreaming, $"it gets no WAL from {Upstream}; check its PostgreSQL log, and the network between them");
+            : new(ProblemCodes.NotStreaming, $"not streaming from {Upstream}; check this member's PostgreSQL log and the network connection to {Upstream}");
     }
 
     /// <summary>The problem of a replica whose upstream refuses its slot.</summary>
     /// <param name="upstream">The upstream, in words.</param>
     /// <param name="problem">What PostgreSQL said of the slot.</param>
     public static MemberProblem OfSlot(string upstream, string problem) => new(ProblemCodes.ReplicationSlot,
-        $"it gets no WAL from {upstream}: {problem}; run 'patroni-raft slots', and if max_replication_slots is used up there, drop a slot or raise the setting");
+        $"not streaming from {upstream}: {problem}; run 'patroni-raft slots', and if {upstream} has reached max_replication_slots, drop a slot or raise the setting");
 }

@@ -20,6 +20,6 @@ public sealed record WaitTracker(Decision Decision, long SinceMs)
     {
         long limitMs = Math.Max(ShortestLimitMs, world.State.Settings.TtlMs);
         return world.NowMs - SinceMs < limitMs ? null : new(ProblemCodes.WaitOverdue,
-            $"{Decision.Reason}; this has lasted more than {limitMs / 1000} s: see patroni-raft explain and the agent's log");
+            $"{Decision.Reason}; this has lasted more than {limitMs / 1000} s: see patroni-raft explain and the agent log");
     }
 }

@@ -139,20 +139,20 @@ public static class FeedSlots
     public static string Trouble(NodeView view)
     {
         if (HasStaleCopies(view))
-            return "copies of logical slots keep WAL here, and are moved no more since this member does not stream from a primary of this cluster: restart "
-                + "it, and they are dropped";
+            return "copies of logical slots retain WAL and no longer advance, because this member does not stream from a primary of this cluster; restart "
+                + "this member to drop the copies";
         if (!view.State.Settings.CopiesLogicalSlots || view.State.Leader != view.Self || view.Server is not PrimaryServer) return "";
         foreach (PermanentSlot feed in view.State.Settings.PermanentSlots)
         {
             if (!feed.IsLogical) continue;
             string? trouble = OnPrimary(view, feed, view.Slots.FirstOrDefault(slot => slot.Name == feed.Name)).Rule switch
             {
-                SlotRule.Member => "cannot be logical, because a member has a slot of that name: give it another",
-                SlotRule.Restart => "is made when PostgreSQL was restarted, which wal_level needs",
+                SlotRule.Member => "cannot be created as a logical slot, because a member's slot has the same name; rename the slot in the slots section",
+                SlotRule.Restart => "cannot be created until wal_level = logical takes effect; restart PostgreSQL",
                 SlotRule.Ended =>
-                    "lost its place in the changes: its consumer has to begin anew; then take the slot out of the section slots, and put it in again",
-                SlotRule.Plain => "was made without failover, and is not copied to standbys before that is changed",
-                SlotRule.Other => "is there with another database or plugin than the section slots says",
+                    "has lost its position, so changes may be missing; resynchronize its consumer, then remove the slot from the slots section and add it again",
+                SlotRule.Plain => "was created without the failover option and is not synchronized to standbys until that option is set",
+                SlotRule.Other => "exists, but its database or plugin differs from the slots section; correct the slots section or drop the slot",
                 _ => null,
             };
             if (trouble is not null) return $"replication slot {feed.Name} {trouble}";

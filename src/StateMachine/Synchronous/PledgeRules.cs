@@ -103,10 +103,10 @@ public static class PledgeRules
         long sinceMs = contact.LastMs - contact.SinceMs;
         return contact.Kind switch
         {
-            ContactKind.Refused => !streams && sinceMs >= GoneMs && contact.Count > 1 ? $"neither PostgreSQL nor the agent of {primary} runs" : null,
+            ContactKind.Refused => !streams && sinceMs >= GoneMs && contact.Count > 1 ? $"neither PostgreSQL nor the agent is running on {primary}" : null,
             // WAL that arrived before the silence is often seen during it only: from the look on that did not see it yet, it is as old as it can be.
             _ when sinceMs < SilentMs || (streams && view.NowMs - view.WalArrivedAfterMs < SilentMs) => null,
-            _ => renews ? null : $"nothing is heard of {primary}, and it has not renewed its lease",
+            _ => renews ? null : $"{primary} does not respond and has not renewed its lease",
         };
     }
 

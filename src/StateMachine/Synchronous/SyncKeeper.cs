@@ -182,7 +182,7 @@ public static class SyncKeeper
     /// <summary>The mode is configured, and a member runs a program that would not keep to the set.</summary>
     private static SyncProgress ProgressOfUpgrade(NodeView view) =>
         view.State.Leader != view.Self || view.State.Settings.SynchronousMode == SynchronousMode.Off ? SyncProgress.None
-        : new(view.State.Settings.SynchronousNodeCount, 0, "every member runs a program that knows synchronous mode; until then replication is asynchronous",
+        : new(view.State.Settings.SynchronousNodeCount, 0, "all agents to be upgraded to a version with synchronous mode; until then replication is asynchronous",
             view.Sync.Progress.DegradedSinceMs ?? view.NowMs, null);
 
     private static SyncProgress ProgressOf(NodeView view, PrimaryServer server, SyncStep? step, ImmutableArray<SyncMember> wanted)
@@ -194,14 +194,14 @@ public static class SyncKeeper
         string waiting = step switch
         {
             null => string.Join(", ", sync.Standbys.Where(member => view.Sync.Pulses.GetValueOrDefault(member.Node) is { IsSilent: true })
-                .Select(static member => $"{member.Node} confirms what it was sent")),
-            ChangeMembers => "the log has the set",
+                .Select(static member => $"{member.Node} to confirm the WAL that was sent to it")),
+            ChangeMembers => "the Raft log to record the synchronous set",
             ChangeNames =>
                 view.Sync.Failure.Length > 0
-                    ? $"PostgreSQL takes synchronous_standby_names: {view.Sync.Failure}"
-                    : "PostgreSQL takes synchronous_standby_names",
-            AwaitStandbys { For.IsEmpty: false } await => $"{string.Join(", ", await.For)} has what was written when commits began to wait",
-            _ => "a standby that may be synchronous: without one commits wait, because synchronous_mode_strict is on",
+                    ? $"PostgreSQL to apply synchronous_standby_names: {view.Sync.Failure}"
+                    : "PostgreSQL to apply synchronous_standby_names",
+            AwaitStandbys { For.IsEmpty: false } await => $"{string.Join(", ", await.For)} to catch up with the primary",
+            _ => "an eligible synchronous standby; commits are blocked until then, because synchronous_mode_strict is on",
         };
         // The set in the log stays as it is then: it says who may lead, and not that anybody is there.
         bool isAlone = settings.SynchronousModeStrict && wanted.IsEmpty;
@@ -237,6 +237,6 @@ public static class SyncKeeper
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     public static string? WhyBlocked(SyncProgress progress, ServerView server, long nowMs) =>
         server is PrimaryServer && progress.BlockedSinceMs is { } since && nowMs - since >= ReportBlocked.AfterMs
-            ? "nobody can write: commits wait for a synchronous standby, and none is there (synchronous_mode_strict)"
+            ? "writes are blocked: no synchronous standby is available and synchronous_mode_strict is on; start or repair a standby"
             : null;
 }

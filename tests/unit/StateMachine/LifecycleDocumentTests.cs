@@ -96,54 +96,54 @@ public sealed class LifecycleDocumentTests
         var text = new StringBuilder();
         text.Append("# Lifecycles\n\n");
         text.Append("Generated from the transition tables in `src/StateMachine/Lifecycle` by the unit tests; do not edit.\n");
-        text.Append("`UPDATE_GOLDEN=1 dotnet test tests/unit --filter LifecycleDocumentTests` rewrites it, and a test fails while it is stale.\n");
+        text.Append("`UPDATE_GOLDEN=1 dotnet test tests/unit --filter LifecycleDocumentTests` regenerates this page.\n");
         text.Append(
-            "A move that has no row here is refused by the replicated state machine, on every node alike. No state of a lifecycle changes without a row, and "
-                + "every row is taken by some command: a test plays random logs until it has seen both.\n");
-        text.Append("Every event in the history (`GET /events`) carries the id of the rule that produced it.\n\n");
-        Append(text, "Initialization", "From no cluster to its first leader or election, where the next table goes on.",
+            "\nEach table lists all allowed transitions of one part of the cluster state. Every agent rejects any other transition.\n"
+                + "The [glossary](glossary.md) explains names such as Vacant, Stand and Pledge.\n");
+        text.Append("Every entry in the event log (`GET /events`) carries the id of its rule.\n\n");
+        Append(text, "Initialization", "The steps from an uninitialized cluster to the first leader or leader election.",
             InitializationLifecycle.Table.Rows, ClusterPhase.Uninitialized);
         Append(text, InitializationLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Cluster", "Where leadership over PostgreSQL stands. Exactly one state of these two tables holds at any index of the log.",
+        Append(text, "Cluster", "Leader election and the lease. The cluster is always in exactly one state of this table or the previous table.",
             ClusterLifecycle.Table.Rows, ClusterPhase.Elected);
         Append(text, ClusterLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Standby cluster", "Whom the cluster follows outside of it. It has no conditions of its own: those of FollowRemote above hold for Begin.",
+        Append(text, "Standby cluster", "Whether the cluster follows a remote primary. The preconditions of FollowRemote above apply to Begin.",
             FollowingLifecycle.Table.Rows, FollowingState.Nobody);
         text.Append('\n');
-        Append(text, "Voter", "Whether the cluster knows a node of the Raft group, with PostgreSQL or as a witness.",
+        Append(text, "Voter", "The registration of a voter, with PostgreSQL or as a witness.",
             PeerLifecycle.Table.Rows, PeerState.Unknown);
         Append(text, PeerLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Member", "What the cluster knows of one node with PostgreSQL.", MemberLifecycle.Table.Rows, MemberPresence.Unknown);
+        Append(text, "Member", "Whether a member with PostgreSQL is reporting.", MemberLifecycle.Table.Rows, MemberPresence.Unknown);
         Append(text, MemberLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Handover", "A switchover or failover that an operator wants.", HandoverLifecycle.Table.Rows, HandoverState.None);
+        Append(text, "Switchover and manual failover", "An operator's request to change the leader.", HandoverLifecycle.Table.Rows, HandoverState.None);
         Append(text, HandoverLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Clients", "Whether clients wait in their poolers for a switchover.", ClientLifecycle.Table.Rows, ClientState.Served);
+        Append(text, "Clients", "Whether the connection poolers are paused for a switchover.", ClientLifecycle.Table.Rows, ClientState.Served);
         Append(text, ClientLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Synchronous set", "Who has every acknowledged commit, by which elections judge.", SyncSetLifecycle.Table.Rows, SyncSetState.Off);
+        Append(text, "Synchronous set", "The members that together hold every acknowledged commit.", SyncSetLifecycle.Table.Rows, SyncSetState.Off);
         Append(text, SyncSetLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Failsafe topology", "Who promises a primary without a quorum that no other is elected.", FailsafeLifecycle.Table.Rows, FailsafeState.Off);
+        Append(text, "Failsafe topology", "The members that must confirm a primary that has no quorum.", FailsafeLifecycle.Table.Rows, FailsafeState.Off);
         Append(text, FailsafeLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Scheduled restart", "Of one member.", RestartLifecycle.Table.Rows, RestartState.None);
+        Append(text, "Scheduled restart", "Each member can have one scheduled restart.", RestartLifecycle.Table.Rows, RestartState.None);
         Append(text, RestartLifecycle.Table.Guards);
         text.Append('\n');
-        Append(text, "Maintenance and fence", "Of one member; each of the two by itself.", ModeLifecycle.Table.Rows, ModeState.Off);
+        Append(text, "Node maintenance and manual fence", "Two independent modes of a member.", ModeLifecycle.Table.Rows, ModeState.Off);
         Append(text, ModeLifecycle.Table.Guards);
         text.Append(
-            "\n## Plain values\n\nThese have no diagram, because no value of them rules out another as the next, or the next is merely greater: the dynamic "
-                + "configuration with `pause` in it (`PatchConfig`, `ReplaceConfig`), earlier timelines (`AppendHistory`), the address of a pooler "
-                + "(`TellProxy`), the turn to be re-cloned (`ClaimReclone`), feature level and generation (`RaiseFeatureLevel`, `RaiseGeneration`), and what is only noted in the history "
-                + "(`ReportFenced`, `ReportSlot`, `ReportDiscardedWal`, `NoteRequest`). Where one of these commands moves a lifecycle too, it takes a row above.\n");
+            "\n## Plain values\n\nThese values have no diagram, because they change freely or only increase:\n\n- The dynamic "
+                + "configuration, including `pause` (`PatchConfig`, `ReplaceConfig`)\n- The timeline history (`AppendHistory`)\n- The address of a pooler "
+                + "(`TellProxy`)\n- The member that may re-clone next (`ClaimReclone`)\n- Feature level and generation (`RaiseFeatureLevel`, `RaiseGeneration`)\n- Event log entries "
+                + "(`ReportFenced`, `ReportSlot`, `ReportDiscardedWal`, `NoteRequest`)\n\nIf such a command also causes a transition, the tables above apply.\n");
         text.Append(
-            "\n## Node\n\nWhat a node asks itself at every turn. The first question with an answer decides; what it decides and why tell `GET /patroni` and "
-                + "the log.\n\n");
+            "\n## Node\n\nThe agent checks these cases in order in every loop iteration, and acts on the first case that applies.\n`GET /patroni` and "
+                + "the agent log show the decision and its reason.\n\n");
         foreach (NodeRow row in NodeDecisions.Table) text.Append($"1. {row.When}\n");
         return text.ToString();
     }
@@ -155,14 +155,14 @@ public sealed class LifecycleDocumentTests
         text.Append($"## {title}\n\n{lead}\n\n```mermaid\nstateDiagram-v2\n    [*] --> {start}\n");
         foreach (var arrow in rows.GroupBy(static row => (row.From, row.To)))
             text.Append($"    {arrow.Key.From} --> {arrow.Key.To}: {string.Join(", ", arrow.Select(static row => row.Trigger))}\n");
-        text.Append("```\n\n| from | on | to | rule | reason |\n|---|---|---|---|---|\n");
+        text.Append("```\n\n| From | Trigger | To | Rule | Meaning |\n|---|---|---|---|---|\n");
         foreach (var row in rows) text.Append($"| {row.From} | {row.Trigger} | {row.To} | `{row.Rule}` | {row.Reason} |\n");
     }
 
     private static void Append<TTrigger>(StringBuilder text, IReadOnlyDictionary<TTrigger, ImmutableArray<Guard>> guards)
         where TTrigger : struct, Enum
     {
-        text.Append("\nConditions, in the order in which they refuse:\n\n");
+        text.Append("\nPreconditions, in the order in which they are checked:\n\n");
         foreach (var group in guards.OrderBy(static row => row.Key).GroupBy(static row => string.Join("; ", row.Value.Select(static guard => guard.Condition))))
             text.Append($"- {string.Join(", ", group.Select(static row => row.Key))}: {group.Key}\n");
     }
