@@ -52,7 +52,7 @@ public static class CommandLine
     {
         var client = new ClientOptionSet();
         var root = new RootCommand(program == ProgramName.Product
-            ? "High availability for PostgreSQL: the agent of a node, and the commands for a cluster."
+            ? "High availability for PostgreSQL: run the agent of a node, or manage a cluster."
             : "Command-line interface for interacting with Patroni.");
         root.Options.Clear(); // The library's own --version and --help.
         root.Options.Add(new HelpOption("--help", "-h") { Action = new ClickHelp(program) });
@@ -162,12 +162,12 @@ internal sealed class ClientOptionSet
     private readonly Option<string?> file = new("--config-file", "-c") { Description = "Configuration file", Recursive = true };
 
     private readonly Option<string?> addresses = new("--dcs-url", "--dcs", "-d")
-    { Description = "The REST API addresses of nodes, http://host:8008[,...]", Recursive = true };
+    { Description = "REST API addresses of the nodes, as http://host:8008[,...]", Recursive = true };
 
     private readonly Option<bool> insecure = new("--insecure", "-k") { Description = "Allow connections to SSL sites without certs", Recursive = true };
 
     private readonly Option<string?> reason = new("--reason")
-    { Description = "Why something is changed, for 'events --audit' and 'edit-config --history'", Recursive = true };
+    { Description = "Reason for the change, shown by 'events --audit' and 'edit-config --history'", Recursive = true };
 
     public void AddTo(Command root)
     {

@@ -12,22 +12,28 @@ internal static class ClusterChecks
 {
     public static ImmutableArray<ClusterCheck> All { get; } =
     [
-        new("cluster_has_leader", "leaders that hold the lease and run", "has_leader", "", "1:", HasLeaderAsync),
-        new("cluster_has_quorum", "voters that may still fail before nothing can be decided", "spare_voters", "1:", "0:", HasQuorumAsync),
-        new("cluster_has_replica", "replicas that follow the leader on its timeline", "healthy_replica", "", "1:", HasReplicaAsync),
-        new("cluster_node_count", "members that run; usually a warning unless all of them do", "healthy_members", "", "", NodeCountAsync),
-        new("cluster_is_in_maintenance", "1 while the cluster is paused", "is_in_maintenance", "", "0", IsPausedAsync),
-        new("cluster_has_scheduled_action", "switchovers and restarts that are scheduled", "has_scheduled_actions", "", "0", HasScheduledAsync),
-        new("hot_standby_delay", "WAL that the slowest replica, or this one, has not replayed", "replay_lag", "16MB", "256MB", DelayAsync)
+        new("cluster_has_leader", "1 if a running leader holds the lease", "has_leader", "", "1:", HasLeaderAsync),
+        new("cluster_has_quorum",
+            "Number of voters that can fail without loss of the quorum", "spare_voters", "1:", "0:", HasQuorumAsync),
+        new("cluster_has_replica",
+            "Number of replicas that replicate on the leader's timeline", "healthy_replica", "", "1:", HasReplicaAsync),
+        new("cluster_node_count", "Number of healthy members. By default, warns if any member is unhealthy", "healthy_members", "", "", NodeCountAsync),
+        new("cluster_is_in_maintenance", "1 if the cluster is paused", "is_in_maintenance", "", "0", IsPausedAsync),
+        new("cluster_has_scheduled_action",
+            "Number of scheduled switchovers and restarts", "has_scheduled_actions", "", "0", HasScheduledAsync),
+        new("hot_standby_delay",
+            "Replay lag in bytes of the slowest replica, or of --member", "replay_lag", "16MB", "256MB", DelayAsync)
             { IsSize = true, TakesMember = true },
-        new("replication_slots", "WAL that one slot keeps, at most", "retained_wal", "10GB", "", SlotsAsync) { IsSize = true },
-        new("node_is_alive", "1 when the agent of the node answers", "is_running", "", "1:",
+        new("replication_slots",
+            "Largest amount of WAL retained by one replication slot", "retained_wal", "10GB", "", SlotsAsync) { IsSize = true },
+        new("node_is_alive", "1 if the node's agent passes its liveness check", "is_running", "", "1:",
             static context => IsAsync(context, "/liveness", "is alive", mustAnswer: false)) { TakesMember = true },
-        new("node_is_primary", "1 when the node is the primary", "is_primary", "", "1:", static context => IsAsync(context, "/primary", "is primary"))
+        new("node_is_primary", "1 if the node is the primary", "is_primary", "", "1:", static context => IsAsync(context, "/primary", "is primary"))
             { TakesMember = true },
-        new("node_is_replica", "1 when the node is a replica that runs and may serve reads", "is_replica", "", "1:",
+        new("node_is_replica", "1 if the node is a running replica that may serve reads", "is_replica", "", "1:",
             static context => IsAsync(context, "/replica", "is a replica for reads")) { TakesMember = true },
-        new("node_is_pending_restart", "1 when parameters of the node wait for a restart", "is_pending_restart", "", "0", IsPendingRestartAsync)
+        new("node_is_pending_restart",
+            "1 if a parameter change on the node requires a restart", "is_pending_restart", "", "0", IsPendingRestartAsync)
             { TakesMember = true },
     ];
 

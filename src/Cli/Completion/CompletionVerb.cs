@@ -16,16 +16,16 @@ internal static class CompletionVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var command = new Command("completion", "Print a script that completes verbs, options and names of members in a shell");
+        var command = new Command("completion", "Print a shell completion script");
         foreach (var (shell, script) in new[] { ("bash", CompletionScripts.Bash), ("zsh", CompletionScripts.Zsh), ("fish", CompletionScripts.Fish) })
         {
-            var print = new Command(shell, $"The script for {shell}; its first line says where to put it");
+            var print = new Command(shell, $"Print the completion script for {shell}, with installation instructions");
             print.SetAction(_ => terminal.Output.Write(script));
             command.Subcommands.Add(print);
         }
 
         var line = new Argument<string>("LINE") { Description = "The command line up to the cursor, with the program's name" };
-        var query = new Command("query", "What may follow; for the scripts") { line };
+        var query = new Command("query", "Print the completions of a command line") { line };
         query.Hidden = true;
         query.SetAction(parsed =>
         {

@@ -23,25 +23,25 @@ internal sealed class ManualPage(string program, string version)
         Section("DESCRIPTION");
         Paragraph(root.Description);
         Paragraph(program == ProgramName.Product
-            ? "An agent runs beside every PostgreSQL of a cluster. The agents form a Raft group of their own and decide who is primary. The other commands "
-                + "are clients of any agent's REST API."
-            : "The same program as patroni-raft(1), with the commands and answers that patronictl has.");
+            ? "An agent runs beside each PostgreSQL server of a cluster. "
+                + "The agents form a Raft group and elect the primary. Most other commands are clients of an agent's REST API."
+            : "The same program as patroni-raft(1), with the commands and the output of Patroni's patronictl.");
         Section("OPTIONS");
         Options(root);
-        Definition("--help", "Show the help of the program, or of a command behind its name.");
+        Definition("--help", "Show the help of the program or of a command.");
         Section("COMMANDS");
         foreach (Command command in root.Subcommands.Where(static one => !one.Hidden).OrderBy(static one => one.Name, StringComparer.Ordinal))
             Describe(command, command.Name);
         Section("ENVIRONMENT");
-        Definition("PATRONICTL_CONFIG_FILE", "The configuration file that commands use without -c.");
-        Definition("PATRONI_*", "Settings of the configuration: PATRONI_RESTAPI_LISTEN is restapi.listen.");
+        Definition("PATRONICTL_CONFIG_FILE", "The configuration file that client commands use when -c is not given.");
+        Definition("PATRONI_*", "Configuration settings. For example, PATRONI_RESTAPI_LISTEN sets restapi.listen.");
         Section("EXIT STATUS");
-        Definition("0", "Done.");
-        Definition("1", "Failed, or refused; standard error says why.");
-        Definition("2", "The command line is wrong.");
+        Definition("0", "Success.");
+        Definition("1", "The command failed or was refused.");
+        Definition("2", "The command line is invalid.");
         Section("FILES");
         Definition("/etc/patroni-raft/NAME.yml", "Configuration of the node that the unit patroni-raft@NAME runs.");
-        Definition("/usr/share/doc/patroni-raft/", "Samples, and what to know before the first start.");
+        Definition("/usr/share/doc/patroni-raft/", "Sample files and setup instructions.");
         Section("SEE ALSO").Append(program == ProgramName.Product ? ".BR patronictl (1),\n" : ".BR patroni\\-raft (1),\n")
             .Append(".BR systemctl (1),\n.BR journalctl (1)\n");
         return text.ToString();
@@ -56,6 +56,7 @@ internal sealed class ManualPage(string program, string version)
             text.Append($".SS {Quoted(usage)}\n");
             Paragraph(command.Description);
             Options(command);
+            foreach (string example in HelpExamples.Of(command)) Paragraph($"Example: {program} {example}");
         }
         foreach (Command one in below) Describe(one, $"{words} {one.Name}");
     }

@@ -2,6 +2,8 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.Text;
+using Patroni.Raft.Cli.Checks;
+using Patroni.Raft.Cli.Verbs;
 
 namespace Patroni.Raft.Cli.Parsing;
 
@@ -34,15 +36,25 @@ internal sealed class ClickHelp(string program) : SynchronousCommandLineAction
         var words = command.Arguments.Select(Metavar).Prepend("[OPTIONS]").Concat(command.Subcommands.Count > 0 ? ["COMMAND", "[ARGS]..."] : []);
         Append(text, prefix, new string(' ', prefix.Length), Wrap(string.Join(' ', words), Width - prefix.Length));
         Append(text.Append('\n'), "  ", "  ", Wrap(command.Description ?? "", Width - 2));
+        var examples = HelpExamples.Of(command);
+        // Commands without an example are patronictl's, and keep its layout.
+        if (examples.Count > 0 && command.Arguments.Count > 0)
+        {
+            Definitions(text.Append("\nArguments:\n"), [.. command.Arguments.Select(a => (a.Name, a.Description ?? ""))]);
+        }
 
         var options = command.Options.Where(o => !o.Hidden && o is not HelpOption).Select(o => (Names(o), o.Description ?? ""))
             .Append(("--help", "Show this message and exit.")).ToList();
         Definitions(text.Append("\nOptions:\n"), options);
-        var commands = command.Subcommands.Where(c => !c.Hidden).OrderBy(c => c.Name, StringComparer.Ordinal).ToList();
-        if (commands.Count > 0)
+        if (command.Name == CheckVerb.Name)
         {
-            var limit = Width - 6 - commands.Max(c => c.Name.Length);
-            Definitions(text.Append("\nCommands:\n"), [.. commands.Select(c => (c.Name, Shortened(c.Description ?? "", limit)))]);
+            Definitions(text.Append("\nChecks:\n"), [.. ClusterChecks.All.Select(c => (c.Name, c.Description))]);
+        }
+
+        AppendCommands(text, command);
+        if (examples.Count > 0)
+        {
+            text.Append("\nExamples:\n").AppendJoin("", examples.Select(example => $"  {program} {example}\n"));
         }
 
         return text.ToString();
@@ -117,31 +129,18 @@ internal sealed class ClickHelp(string program) : SynchronousCommandLineAction
         return line.Length > 0 ? [.. lines, line] : lines;
     }
 
-    // The first sentence; words that do not fit are replaced by dots.
-    private static string Shortened(string text, int limit)
+    // Called as patronictl, the program keeps Click's single alphabetical list.
+    private void AppendCommands(StringBuilder text, Command command)
     {
-        var words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        var shown = "";
-        for (var i = 0; i < words.Length; i++)
+        var commands = command.Subcommands.Where(c => !c.Hidden).OrderBy(c => c.Name, StringComparer.Ordinal).ToList();
+        if (commands.Count == 0) return;
+        var width = commands.Max(c => c.Name.Length);
+        var groups = command is RootCommand && program == ProgramName.Product
+            ? HelpGroups.Of(commands)
+            : [("Commands", commands)];
+        foreach (var (title, members) in groups)
         {
-            var longer = i == 0 ? words[i] : shown + " " + words[i];
-            if (longer.Length > limit || (longer.Length == limit && i < words.Length - 1))
-            {
-                while (shown.Length + 3 > limit && shown.Contains(' '))
-                {
-                    shown = shown[..shown.LastIndexOf(' ')];
-                }
-
-                return shown + "...";
-            }
-
-            shown = longer;
-            if (words[i].EndsWith('.'))
-            {
-                break;
-            }
+            Definitions(text.Append($"\n{title}:\n"), [.. members.Select(c => (c.Name.PadRight(width), c.Description ?? ""))]);
         }
-
-        return shown;
     }
 }

@@ -12,13 +12,15 @@ internal static class CheckVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var name = new Argument<string>("NAME") { Description = "What to check" };
+        var name = new Argument<string>("NAME") { Description = "Name of the check" };
         name.AcceptOnlyFromAmong([.. ClusterChecks.All.Select(static check => check.Name)]);
-        var warning = new Option<string?>("--warning", "-w") { Description = "Warn outside of this range, [@][start:][end]", HelpName = "RANGE" };
-        var critical = new Option<string?>("--critical") { Description = "Raise the alarm outside of this range", HelpName = "RANGE" };
+        var warning = new Option<string?>("--warning", "-w") { Description =
+            "Report WARNING if the value is outside this range: [@][start:][end]", HelpName = "RANGE" };
+        var critical = new Option<string?>("--critical") { Description =
+            "Report CRITICAL if the value is outside this range", HelpName = "RANGE" };
         var member = new Option<string?>("--member", "-m")
-        { Description = "Ask about this member; without it a node_ check asks the first address", HelpName = "NAME" };
-        var command = new Command(Name, "Check the cluster for Nagios, Icinga and their like: exit code 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN")
+        { Description = "Member to check. By default, node_* checks query the first REST API address", HelpName = "NAME" };
+        var command = new Command(Name, "Run a Nagios or Icinga check (exit code 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN)")
             { name, warning, critical, member };
         command.SetAction(async (parsed, stop) =>
         {

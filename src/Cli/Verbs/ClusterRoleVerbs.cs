@@ -41,7 +41,7 @@ internal static class ClusterRoleVerbs
         root.Subcommands.Add(Promote(client, terminal));
     }
 
-    private static Option<double?> Patience() => Values.Seconds("Stop waiting after X seconds (300)", "--timeout");
+    private static Option<double?> Patience() => Values.Seconds("Stop waiting after this many seconds (default: 300)", "--timeout");
 
     private static Command Demote(ClientOptionSet client, Terminal terminal)
     {
@@ -78,7 +78,8 @@ internal static class ClusterRoleVerbs
     {
         var (name, force, patience) = (ClusterVerb.ClusterName(), ClusterVerb.Force(), Patience());
         var token = new Option<string?>("--token")
-        { Description = "Wait for the end of the demoted cluster's WAL, as demote-cluster printed it", HelpName = "TOKEN" };
+        { Description =
+            "Token printed by demote-cluster. Wait for all WAL of the demoted cluster before promoting", HelpName = "TOKEN" };
         var command = new Command("promote-cluster", "Promote cluster, make it run standalone") { name, force, patience, token };
         command.SetAction((parsed, stop) => RunAsync(client, parsed, parsed.GetValue(name),
             new(null, parsed.GetValue(force), TimeSpan.FromSeconds(parsed.GetValue(patience) ?? DefaultSeconds)) { Token = parsed.GetValue(token) }, terminal,

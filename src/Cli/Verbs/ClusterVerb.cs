@@ -15,7 +15,7 @@ internal static class ClusterVerb
     public static Argument<string> RequiredClusterName() => new("CLUSTER_NAME") { Description = "Name of the cluster" };
 
     public static Argument<string[]> MemberNames() =>
-        new("MEMBER_NAMES") { Description = "Names of members; all without any", Arity = ArgumentArity.ZeroOrMore };
+        new("MEMBER_NAMES") { Description = "Names of the members", Arity = ArgumentArity.ZeroOrMore };
 
     /// <summary>patronictl's option for Citus. Refused rather than ignored: whoever names a group does not mean all members.</summary>
     public static Option<int?> Group()

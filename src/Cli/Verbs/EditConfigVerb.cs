@@ -28,9 +28,9 @@ internal static class EditConfigVerb
         };
         var apply = new Option<string?>("--apply") { Description = "Apply configuration from file. Use - for stdin." };
         var replace = new Option<string?>("--replace") { Description = "Apply configuration from file, replacing existing configuration. Use - for stdin." };
-        var history = new Option<bool>("--history") { Description = "Show who changed what, when and why, and change nothing" };
+        var history = new Option<bool>("--history") { Description = "Show the configuration history and change nothing" };
         var revert = new Option<long?>("--revert")
-        { Description = "Begin with the configuration of this version, as --history shows it", HelpName = "VERSION" };
+        { Description = "Revert to this version of the configuration (see --history)", HelpName = "VERSION" };
         var command = new Command("edit-config", "Edit cluster configuration")
             { name, ClusterVerb.Group(), quiet, set, pg, apply, replace, history, revert, force };
         root.Subcommands.Add(command);

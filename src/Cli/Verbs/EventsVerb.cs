@@ -16,17 +16,19 @@ internal static class EventsVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var follow = new Option<bool>("--follow", "-f") { Description = "Go on with new events as they happen, over the deaths of nodes" };
+        var follow = new Option<bool>("--follow", "-f") { Description =
+            "Keep printing new events. Reconnect to another node if a node fails" };
         var since = new Option<string?>("--since")
-        { Description = "Only events after this number, this time (ISO 8601), or this long ago (15m, 2h)", HelpName = "ID|TIME|AGE" };
-        var limit = new Option<int?>("--limit") { Description = "Only the newest N of them", HelpName = "N" };
+        { Description = "Show only events after this event number, time (ISO 8601) or age (15m, 2h)", HelpName = "ID|TIME|AGE" };
+        var limit = new Option<int?>("--limit") { Description = "Show only the newest N events", HelpName = "N" };
         var format = new Option<string>("--format")
         {
-            Description = "Output format: pretty (one sentence a line) or json (one object a line)", HelpName = "FORMAT",
+            Description = "Output format: pretty (one sentence per line) or json (one object per line)", HelpName = "FORMAT",
             DefaultValueFactory = _ => "pretty"
         };
         var audit = new Option<bool>("--audit")
-        { Description = "Only what somebody asked for: who, from where and why. Needs credentials that may change the cluster" };
+        { Description =
+            "Show only operator requests, with user, address and reason. Requires credentials for changing the cluster" };
         format.AcceptOnlyFromAmong("pretty", "json");
         limit.Validators.Add(result =>
         {
@@ -35,7 +37,7 @@ internal static class EventsVerb
                 result.AddError("--limit must be a whole number from 0");
             }
         });
-        var command = new Command("events", "Show what was decided, by which rule") { follow, since, limit, audit, format };
+        var command = new Command("events", "Show the event log of the cluster") { follow, since, limit, audit, format };
         command.SetAction(async (parsed, stop) =>
         {
             var start = Since(parsed.GetValue(since));

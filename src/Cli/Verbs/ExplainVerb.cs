@@ -19,12 +19,16 @@ internal static class ExplainVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var which = new Argument<int?>("N") { Description = "Which change: 1 is the last one, 2 the one before", Arity = ArgumentArity.ZeroOrOne };
-        var epoch = new Option<string?>("--epoch") { Description = "The change that began this epoch, for example 1.415", HelpName = "EPOCH" };
-        var timeline = new Option<long?>("--timeline") { Description = "The change that led to this timeline", HelpName = "TL" };
-        var list = new Option<bool>("--list", "-l") { Description = "List the changes that the event log still knows" };
+        var which = new Argument<int?>("N") { Description =
+            "Leader change to explain: 1 is the latest, 2 is the previous change", Arity = ArgumentArity.ZeroOrOne };
+        var epoch = new Option<string?>("--epoch") { Description =
+            "Explain the leader change that started this epoch, for example 1.415", HelpName = "EPOCH" };
+        var timeline = new Option<long?>("--timeline") { Description =
+            "Explain the leader change that created this timeline", HelpName = "TL" };
+        var list = new Option<bool>("--list", "-l") { Description = "List the leader changes in the event log" };
         var format = Format();
-        var command = new Command("explain", "Tell why leadership changed the last time, or why nobody leads now") { which, epoch, timeline, list, format };
+        var command = new Command("explain", "Explain the last failover or switchover, "
+            + "or why the cluster has no leader") { which, epoch, timeline, list, format };
         command.SetAction(async (parsed, stop) =>
         {
             if (new[] { parsed.GetValue(which) is not null, parsed.GetValue(epoch) is not null, parsed.GetValue(timeline) is not null }.Count(

@@ -14,7 +14,7 @@ internal static class FlushVerb
         var name = ClusterVerb.RequiredClusterName();
         // One argument for both: the last word is the target, and all before it are members.
         var rest = new Argument<string[]>("{restart|switchover}")
-        { HelpName = "[MEMBER_NAMES]... {restart|switchover}", Description = "Names of members, then what is discarded", Arity = ArgumentArity.OneOrMore };
+        { HelpName = "[MEMBER_NAMES]... {restart|switchover}", Description = "Member names, then the event to discard", Arity = ArgumentArity.OneOrMore };
         rest.CompletionSources.Add(Targets);
         rest.Validators.Add(result =>
         {

@@ -18,14 +18,15 @@ namespace Patroni.Raft.Cli.Verbs;
 internal sealed class GenerateOptions
 {
     private readonly Option<string?> running = FileOption("--generate-config",
-        "Write a configuration for the PostgreSQL that runs here (--dsn or the PG* variables say where)");
-    private readonly Option<string?> sample = FileOption("--generate-sample-config", "Write a sample configuration for a new cluster");
+        "Generate a configuration from the running PostgreSQL server given by --dsn or the PG* variables");
+    private readonly Option<string?> sample = FileOption("--generate-sample-config",
+        "Generate a sample configuration for a new cluster");
     private readonly Option<string?> dsn = new("--dsn")
-    { Description = "Connection string of the running PostgreSQL, for --generate-config", HelpName = "DSN" };
+    { Description = "With --generate-config: connection string of the running PostgreSQL server", HelpName = "DSN" };
 
     private readonly Option<string?> schema = new("--json-schema")
     {
-        Description = "Print what a configuration file may hold as JSON Schema, for editors; with 'dynamic' that of the dynamic configuration",
+        Description = "Print the JSON Schema of the configuration file (local, the default) or of the dynamic configuration",
         Arity = ArgumentArity.ZeroOrOne,
     };
 
@@ -92,7 +93,7 @@ internal sealed class GenerateOptions
     }
 
     private static Option<string?> FileOption(string name, string description) =>
-        new(name) { Description = description + "; to standard output without a file", HelpName = "FILE", Arity = ArgumentArity.ZeroOrOne };
+        new(name) { Description = description + ". Without FILE, write to standard output", HelpName = "FILE", Arity = ArgumentArity.ZeroOrOne };
 
     private static SettingMap EnvironmentSettings()
     {

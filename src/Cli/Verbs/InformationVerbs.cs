@@ -84,7 +84,7 @@ internal static class InformationVerbs
         var role = MemberSelection.RoleOption("Give a dsn of any member with this role");
         var member = new Option<string?>("--member", "-m") { Description = "Generate a dsn for this member" };
         var all = new Option<bool>("--all")
-        { Description = "One URI of all members, by which clients find the one with the role themselves, also after a failover" };
+        { Description = "Print a multi-host URI of all members, which stays valid after a failover" };
         var command = new Command("dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader")
             { name, role, member, all, ClusterVerb.Group() };
         command.SetAction(async (parsed, stop) =>

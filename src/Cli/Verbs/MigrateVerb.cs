@@ -23,15 +23,19 @@ internal static class MigrateVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var check = new Option<string?>("--check") { Description = "The node's configuration file of Patroni; it is read, never changed", HelpName = "FILE" };
+        var check = new Option<string?>("--check") { Description =
+            "Check this Patroni configuration file and write a converted copy", HelpName = "FILE" };
         var dynamic = new Option<string?>("--dcs")
-        { Description = "What 'patronictl show-config' printed; without it the running cluster is asked", HelpName = "FILE" };
+        { Description =
+            "File with the output of 'patronictl show-config' (default: query the running cluster)", HelpName = "FILE" };
         var output = new Option<string?>("--output", "-o")
-        { Description = $"The new file, which must not exist yet; {Configurations}/SCOPE.yml without this option", HelpName = "FILE" };
+        { Description =
+            $"Path of the converted file, which must not exist (default: {Configurations}/SCOPE.yml)", HelpName = "FILE" };
         var leave = new Option<string?>("--leave")
-        { Description = "After the way back: end what this product has left beside the PostgreSQL of this configuration file", HelpName = "FILE" };
+        { Description = "After a return to Patroni: stop the guard and set aside the Raft log of the node that FILE "
+            + "configures", HelpName = "FILE" };
         var command = new Command("migrate",
-            "Come from Patroni, or go back: make this product's configuration of Patroni's, and say what becomes of every setting")
+            "Convert a Patroni configuration, or clean up after a return to Patroni")
             { check, dynamic, output, leave };
         command.SetAction((parsed, stop) => (parsed.GetValue(check), parsed.GetValue(leave)) switch
         {

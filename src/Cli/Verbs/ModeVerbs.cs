@@ -13,22 +13,25 @@ internal static class ModeVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var maintenance = new Command("maintenance", "Take a member out of use while people work on it");
+        var maintenance = new Command("maintenance", "Start or end node maintenance for one member");
         maintenance.Subcommands.Add(
-            Set("on", "Drain a member: no clients, no commits that wait for it, no election while another can lead", "/maintenance/", client, terminal));
-        maintenance.Subcommands.Add(End("off", "Use the member again", "/maintenance/", client, terminal));
+            Set("on", "Take a replica out of service: drain its clients, stop using it as a synchronous standby, "
+                + "and elect it only as a last resort", "/maintenance/", client, terminal));
+        maintenance.Subcommands.Add(End("off",
+            "End node maintenance and return the member to service", "/maintenance/", client, terminal));
         root.Subcommands.Add(maintenance);
 
-        root.Subcommands.Add(Set("fence", "Stop PostgreSQL of a member and keep it stopped, over restarts too", "/fence/", client, terminal));
-        root.Subcommands.Add(End("unfence", "Let a fenced member start its PostgreSQL again", "/fence/", client, terminal));
+        root.Subcommands.Add(Set("fence",
+            "Stop PostgreSQL on a member and keep it stopped (manual fence)", "/fence/", client, terminal));
+        root.Subcommands.Add(End("unfence", "End a manual fence, so that PostgreSQL can start again", "/fence/", client, terminal));
     }
 
-    private static Argument<string> Member() => new("MEMBER") { Description = "Its name" };
+    private static Argument<string> Member() => new("MEMBER") { Description = "Name of the member" };
 
     private static Command Set(string name, string description, string path, ClientOptionSet client, Terminal terminal)
     {
         var (member, force) = (Member(), ClusterVerb.Force());
-        var term = Values.Age("--for", "After how long it ends by itself (90s, 15m, 2h, 3d); never without it");
+        var term = Values.Age("--for", "End automatically after this duration: 90s, 15m, 2h, 3d (default: never)");
         var isFence = name == "fence";
         var command = new Command(name, description) { member, term };
         if (isFence)

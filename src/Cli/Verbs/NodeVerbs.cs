@@ -14,13 +14,14 @@ internal static class NodeVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        root.Subcommands.Add(Node("run", "Run the agent of a node beside its PostgreSQL", witness: false, terminal));
-        root.Subcommands.Add(Node("witness", "Run a voter of the group without PostgreSQL", witness: true, terminal));
+        root.Subcommands.Add(Node("run", "Run the agent that manages PostgreSQL on this node", witness: false, terminal));
+        root.Subcommands.Add(Node("witness", "Run a witness: a Raft voter without PostgreSQL", witness: true, terminal));
 
         var version = new Option<bool>("--version") { Description = "Show the version" };
         var validate = new Option<string?>("--validate-config")
         {
-            Description = "Check a configuration file (else the environment) and name everything that is wrong",
+            Description = "Validate a configuration and report all problems. Without FILE, "
+                + "use the environment or this machine's configuration",
             HelpName = "FILE",
             Arity = ArgumentArity.ZeroOrOne,
         };
@@ -64,9 +65,9 @@ internal static class NodeVerbs
     private static Command Node(string verb, string description, bool witness, Terminal terminal)
     {
         var file = new Argument<string?>("CONFIG")
-        { Description = "Configuration file or directory; without one the PATRONI_* variables count", Arity = ArgumentArity.ZeroOrOne };
+        { Description = "Configuration file or directory (default: the value of -c, or only the PATRONI_* variables)", Arity = ArgumentArity.ZeroOrOne };
         var (name, set, checks) = (NameOption(), SetOption(), new ValidationOptions());
-        var validate = new Option<bool>("--validate-config") { Description = "Only check the configuration" };
+        var validate = new Option<bool>("--validate-config") { Description = "Validate the configuration and exit" };
         var command = new Command(verb, description) { file, name, set, validate };
         checks.AddTo(command);
         command.SetAction((parsed, _) =>
@@ -78,11 +79,12 @@ internal static class NodeVerbs
     }
 
     private static Option<string?> NameOption() =>
-        new("--name") { Description = "Name of this node; chooses it in a file for the whole cluster", HelpName = "NAME" };
+        new("--name") { Description =
+            "Name of this node. Selects the node if the configuration file describes several nodes", HelpName = "NAME" };
 
     private static Option<string[]> SetOption() =>
         new("--set")
-        { Description = "Set one value over file and environment, PATH=VALUE; may be repeated", HelpName = "PATH=VALUE", DefaultValueFactory = _ => [] };
+        { Description = "Override a setting of the file or environment. Can be repeated", HelpName = "PATH=VALUE", DefaultValueFactory = _ => [] };
 
     private static ConfigurationRequest Request(string? path, string? name, string[]? set, bool witness) => new()
     {

@@ -13,7 +13,7 @@ internal static class RaftVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var raft = new Command("raft", "The nodes' consensus group");
+        var raft = new Command("raft", "Show and manage the Raft group");
         root.Subcommands.Add(raft);
         raft.Subcommands.Add(Members(client, terminal));
         raft.Subcommands.Add(Add(client, terminal));
@@ -22,7 +22,7 @@ internal static class RaftVerbs
         raft.Subcommands.Add(Status(client, terminal));
         raft.Subcommands.Add(Expire(client, terminal));
 
-        var password = new Command("password", "Print a new password for raft.password");
+        var password = new Command("password", "Generate a random value for raft.password");
         password.SetAction(_ => terminal.Output.WriteLine(RaftPassword.Generate()));
         raft.Subcommands.Add(password);
         raft.Subcommands.Add(ForceNew(client, terminal));
@@ -31,7 +31,7 @@ internal static class RaftVerbs
     private static Command Members(ClientOptionSet client, Terminal terminal)
     {
         var format = ListVerbs.FormatOption();
-        var command = new Command("members", "List the voters") { format };
+        var command = new Command("members", "List the voters of the Raft group") { format };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -69,10 +69,11 @@ internal static class RaftVerbs
 
     private static Command Add(ClientOptionSet client, Terminal terminal)
     {
-        var address = new Argument<string>("ADDRESS") { Description = "host:port of the new voter's raft.self_addr; it must be running with raft.join" };
-        var name = new Option<string?>("--name") { Description = "Its name", HelpName = "NAME" };
+        var address = new Argument<string>("ADDRESS") { Description =
+            "raft.self_addr (host:port) of the new voter. Its agent must be running with raft.join" };
+        var name = new Option<string?>("--name") { Description = "Name of the new voter", HelpName = "NAME" };
         var force = ClusterVerb.Force();
-        var command = new Command("add", "Add a voter") { address, name, force };
+        var command = new Command("add", "Add a voter to the Raft group") { address, name, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -98,9 +99,11 @@ internal static class RaftVerbs
         var force = ClusterVerb.Force();
         var stopped = new Option<bool>("--postgres-is-stopped")
         {
-            Description = "Say that PostgreSQL of the removed nodes is surely stopped; asked for only where another may lead beside it",
+            Description = "Confirm that PostgreSQL is stopped on the removed nodes. "
+                + "Required when the removal could cause split brain",
         };
-        var command = new Command("remove", "Remove a voter; stop its agent before or right after") { member, stopped, force };
+        var command = new Command("remove", "Remove a voter from the Raft group. "
+            + "Stop its agent before or immediately after the removal") { member, stopped, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -128,9 +131,10 @@ internal static class RaftVerbs
 
     private static Command Transfer(ClientOptionSet client, Terminal terminal)
     {
-        var to = new Argument<string>("MEMBER") { Description = "Name or Raft address of the voter that shall lead the group" };
+        var to = new Argument<string>("MEMBER") { Description = "Name or Raft address of the new Raft leader" };
         var force = ClusterVerb.Force();
-        var command = new Command("transfer", "Move the leadership of the consensus group (not of PostgreSQL)") { to, force };
+        var command = new Command("transfer",
+            "Make another voter the Raft leader. The PostgreSQL primary does not change") { to, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -151,7 +155,7 @@ internal static class RaftVerbs
     private static Command Status(ClientOptionSet client, Terminal terminal)
     {
         var format = ListVerbs.FormatOption();
-        var command = new Command("status", "Show roles, terms, indexes and last contacts of all voters, and whether there is a quorum") { format };
+        var command = new Command("status", "Show whether the Raft group has a quorum, and the state of each voter") { format };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -172,9 +176,11 @@ internal static class RaftVerbs
 
     private static Command Expire(ClientOptionSet client, Terminal terminal)
     {
-        var leader = new Argument<string>("LEADER") { Description = "Name of the leader that does not report since the pause; its PostgreSQL must be stopped" };
+        var leader = new Argument<string>("LEADER") { Description =
+            "Name of the unreachable leader. PostgreSQL must be stopped on that node" };
         var force = ClusterVerb.Force();
-        var command = new Command("expire", "Take the lease without end from a paused leader that cannot be reached") { leader, force };
+        var command = new Command("expire",
+            "Revoke the lease of a leader that became unreachable during a cluster pause") { leader, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -206,8 +212,9 @@ internal static class RaftVerbs
     private static Command ForceNew(ClientOptionSet client, Terminal terminal)
     {
         var file = new Argument<string?>("CONFIG")
-        { Description = "Configuration file of this node, whose agent is stopped", Arity = ArgumentArity.ZeroOrOne };
-        var name = new Option<string?>("--name") { Description = "The node, in a file for the whole cluster", HelpName = "NAME" };
+        { Description = "Configuration file of this node. The agent must be stopped", Arity = ArgumentArity.ZeroOrOne };
+        var name = new Option<string?>("--name") { Description =
+            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
         var force = ClusterVerb.Force();
         var command = new Command("force-new-cluster", "Recover from a lost quorum: make this stopped node the only voter") { file, name, force };
         command.SetAction(async (parsed, _) =>

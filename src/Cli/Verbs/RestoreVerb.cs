@@ -12,19 +12,24 @@ internal static class RestoreVerb
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var to = new Option<string?>("--to") { Description = "Restore what was committed until this time (ISO 8601)", HelpName = "TIME" };
-        var named = new Option<string?>("--to-name") { Description = "Restore to a point that pg_create_restore_point named", HelpName = "POINT" };
-        var latest = new Option<bool>("--latest") { Description = "Restore all that the archive has" };
+        var to = new Option<string?>("--to") { Description =
+            "Restore the transactions committed up to this time (ISO 8601)", HelpName = "TIME" };
+        var named = new Option<string?>("--to-name") { Description =
+            "Restore to a point created with pg_create_restore_point()", HelpName = "POINT" };
+        var latest = new Option<bool>("--latest") { Description = "Restore to the end of the WAL archive" };
         var timeline = new Option<uint?>("--timeline")
-        { Description = "With --to or --to-name: follow this timeline instead of choosing one", HelpName = "NUMBER" };
+        { Description =
+            "With --to or --to-name: recover along this timeline (default: chosen from the target)", HelpName = "NUMBER" };
         var before = new Option<string?>("--backup-before") { Description = "Start from a backup that ended before this time (ISO 8601)", HelpName = "TIME" };
-        var accept = new Option<bool>("--accept") { Description = "Make the restored data the cluster's; its former data are kept" };
-        var cancel = new Option<bool>("--cancel") { Description = "Remove the restored data; nothing has changed" };
+        var accept = new Option<bool>("--accept") { Description =
+            "Replace the cluster's data with the restored copy. The previous data directory is kept" };
+        var cancel = new Option<bool>("--cancel") { Description = "Delete the restored copy and leave the cluster unchanged" };
         var method = new Option<string?>("--method")
-        { Description = "Section below bootstrap whose command restores a backup, if there are several", HelpName = "SECTION" };
-        var name = new Option<string?>("--name") { Description = "This node, in a file for the whole cluster", HelpName = "NAME" };
+        { Description = "Section under bootstrap whose command restores the backup, if there are several", HelpName = "SECTION" };
+        var name = new Option<string?>("--name") { Description =
+            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
         var force = ClusterVerb.Force();
-        var command = new Command("restore", "Take the whole cluster back to an earlier time; run it on the primary's machine")
+        var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
             { to, named, latest, timeline, before, accept, cancel, method, name, force };
         command.Validators.Add(result =>
         {

@@ -11,7 +11,8 @@ internal static class SiteVerbs
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var status = new Command("status", "Show this site and the one that it follows, and what a promotion now would lose") { name };
+        var status = new Command("status",
+            "Show the replication lag of a standby cluster, and the data that a promotion would lose") { name };
         status.SetAction(async (parsed, stop) =>
         {
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
@@ -21,7 +22,7 @@ internal static class SiteVerbs
             foreach (var line in Lines(view.Scope, site)) terminal.Output.WriteLine(line);
             return 0;
         });
-        root.Subcommands.Add(new Command("dr", "Disaster recovery: a second site") { status });
+        root.Subcommands.Add(new Command("dr", "Inspect a standby cluster for disaster recovery") { status });
     }
 
     private static IEnumerable<string> Lines(string scope, SiteStatus site)

@@ -11,10 +11,10 @@ internal static class SlotVerbs
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var drop = new Option<string?>("--drop") { Description = "Drop this slot on every member that has it", HelpName = "SLOT" };
+        var drop = new Option<string?>("--drop") { Description = "Drop this replication slot on all members", HelpName = "SLOT" };
         var force = ClusterVerb.Force();
         var format = ListVerbs.FormatOption();
-        var command = new Command("slots", "Show the replication slots of all members and the WAL that they keep") { name, drop, force, format };
+        var command = new Command("slots", "Show the replication slots and the WAL that they retain") { name, drop, force, format };
         command.SetAction(async (parsed, stop) =>
         {
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);

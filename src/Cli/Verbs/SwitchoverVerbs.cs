@@ -28,7 +28,7 @@ internal static class SwitchoverVerbs
         var scheduled = new Option<string?>("--scheduled") { Description = "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)" };
         var force = ClusterVerb.Force();
         var site = ClusterVerb.Site();
-        var check = new Option<bool>("--check") { Description = "Tell whether it would happen now, and what it would meet; change nothing" };
+        var check = new Option<bool>("--check") { Description = "Dry run: check the preconditions and show warnings" };
         var switchover = new Command("switchover", "Switchover to a replica") { name, ClusterVerb.Group(), site, leader, candidate, scheduled, force, check };
         switchover.SetAction((parsed, stop) =>
         {
@@ -43,7 +43,8 @@ internal static class SwitchoverVerbs
         var failoverForce = ClusterVerb.Force();
         var failoverSite = ClusterVerb.Site();
         var loss = new Option<bool>("--accept-data-loss")
-        { Description = "Failover to a node that may miss acknowledged commits: one outside of the synchronous set, reverted, or promoted by hand" };
+        { Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
+            + "was reverted to older data, or was promoted manually" };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };
         failover.SetAction((parsed, stop) => RunAsync(client, parsed, terminal, new Wish("failover", parsed.GetValue(failoverName), null,

@@ -10,9 +10,9 @@ namespace Patroni.Raft.Cli.Verbs;
 internal sealed class ValidationOptions
 {
     private readonly Option<bool> ignorePorts = new("--ignore-listen-port", "-i")
-    { Description = "With --validate-config: ports that are in use are no mistake" };
+    { Description = "With --validate-config: ignore ports that are in use" };
     private readonly Option<bool> print = new("--print", "-p")
-    { Description = "With --validate-config: print the configuration with the environment's values, without passwords" };
+    { Description = "With --validate-config: print the configuration, including environment settings, with passwords masked" };
 
     public void AddTo(Command command)
     {

@@ -11,7 +11,7 @@ internal static class WatchVerb
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var command = new Command("watch", "Watch members, lag, lease, quorum and decisions on the whole terminal; q ends it") { name };
+        var command = new Command("watch", "Show a live full-screen view of the cluster (q quits)") { name };
         command.SetAction(async (parsed, stop) =>
         {
             if (!terminal.IsInteractive || !Busy.Screen(terminal).Profile.Capabilities.AlternateBuffer)
