@@ -3,13 +3,13 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests;
 
-/// <summary>docs/safety.md promises, and names the test that holds each promise: one that was renamed or removed holds nothing.</summary>
+/// <summary>Every guarantee of docs/safety.md has a row in docs/testing.md, and the tests in that row exist.</summary>
 public sealed partial class SafetyPageTests
 {
     [Fact]
     public void Every_guarantee_names_tests_and_all_of_them_exist()
     {
-        string page = File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", "safety.md"));
+        string page = Read("testing.md");
         HashSet<string> known = [.. Directory.EnumerateFiles(Path.Combine(RepositoryFiles.Root, "tests"), "*Tests*.cs", SearchOption.AllDirectories)
             .Select(static file => Path.GetFileName(file).Split('.')[0])];
         string[] missing = [.. TestName().Matches(page).Select(static match => match.Groups[1].Value).Distinct().Where(name => !known.Contains(name))];
@@ -20,9 +20,17 @@ public sealed partial class SafetyPageTests
             guarantees, static line => Assert.True(TestName().IsMatch(line) || line.Contains("`tests/", StringComparison.Ordinal), $"no test holds: {line}"));
     }
 
+    [Fact]
+    public void Both_pages_list_the_same_guarantees() => Assert.Equal(IdsIn("safety.md"), IdsIn("testing.md"));
+
+    private static string[] IdsIn(string page) =>
+        [.. Guarantee().Matches(Read(page)).Select(static match => match.Groups[1].Value).Order(StringComparer.Ordinal)];
+
+    private static string Read(string page) => File.ReadAllText(Path.Combine(RepositoryFiles.Root, "docs", page));
+
     [GeneratedRegex(@"`(\w+Tests)`")]
     private static partial Regex TestName();
 
-    [GeneratedRegex(@"^\| G\d")]
+    [GeneratedRegex(@"^\| (G\d\w*)", RegexOptions.Multiline)]
     private static partial Regex Guarantee();
 }
