@@ -62,7 +62,7 @@ public static partial class CommandCodec
         CommandTag.ClaimReclone => new ClaimReclone(r.Node(), new(r.UInt64())),
         CommandTag.ReportDiscardedWal => new ReportDiscardedWal(r.Node(),
             new(r.Int64(), new(r.UInt32()), new(r.UInt64()), new(r.UInt64()), r.Int64(), r.Int64(), r.Int64(), r.Text(), r.Text(), r.Text())),
-        _ => throw new UndecodableException($"The entry is of kind {tag}, which this program does not know. Upgrade this node."),
+        _ => throw new UndecodableException($"The entry is of kind {tag}, which this agent does not know. Upgrade this node."),
     };
 
     private static ImmutableArray<string> ReadTexts(ref WireReader r)

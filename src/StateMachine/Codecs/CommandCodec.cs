@@ -48,7 +48,7 @@ public static partial class CommandCodec
         byte version = reader.Byte();
         if (version is not (Version or RequestedVersion))
             throw new UndecodableException(
-                $"The entry has format version {version}; this program reads versions {Version} and {RequestedVersion}. Upgrade this node.");
+                $"The entry has format version {version}; this agent reads versions {Version} and {RequestedVersion}. Upgrade this node.");
         byte tag = reader.Byte();
         CommandId id = new(reader.UInt64(), reader.UInt64());
         long unixMs = reader.Int64();

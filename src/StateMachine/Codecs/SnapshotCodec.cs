@@ -29,7 +29,7 @@ public static class SnapshotCodec
         if (bytes.IsEmpty) throw new UndecodableException("The snapshot is empty.");
         if (bytes[0] != Version)
             throw new UndecodableException(
-                $"The snapshot has format version {bytes[0]}; this program reads version {Version}. Start the version of the program that wrote it.");
+                $"The snapshot has format version {bytes[0]}; this agent reads version {Version}. Start the patroni-raft version that wrote the snapshot.");
         try
         {
             return JsonSerializer.Deserialize(bytes[1..], StateJson.Default.ClusterState)
@@ -37,7 +37,9 @@ public static class SnapshotCodec
         }
         catch (Exception error) when (error is JsonException or NotSupportedException)
         {
-            throw new UndecodableException($"The snapshot cannot be read: {error.Message}", error);
+            string place = error is JsonException { Path: { } path } ? $" at {path}" : "";
+            throw new UndecodableException(
+                $"The snapshot cannot be read: invalid or unknown content{place}. The file is damaged, or a newer version wrote it.", error);
         }
     }
 

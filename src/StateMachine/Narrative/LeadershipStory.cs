@@ -42,6 +42,9 @@ public sealed record LeadershipStory
     public WinningRule? Decision { get; init; }
     /// <summary>How long each phase took.</summary>
     public required StoryPhases Phases { get; init; }
+    /// <summary>The part of the outage that <see cref="Phases"/> does not measure; null unless the primary stalled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? OutageNote { get; init; }
     /// <summary>What could be lost.</summary>
     public required LossVerdict Loss { get; init; }
     /// <summary>What the guard of the former leader did when the lease ended; null when it did nothing, or nobody has told of it yet.</summary>
@@ -92,6 +95,7 @@ public sealed record StoryPhases
     public long? PromotedToAllStreamingMs { get; init; }
     /// <summary>
     /// From the last sign of the old primary (last renewal, else the vacancy) to the promotion: no write was possible for at most about this long.
+    /// A stall of the old primary comes on top.
     /// </summary>
     public long? WithoutPrimaryMs { get; init; }
 }

@@ -28,7 +28,7 @@ public static class Situations
             Elected elected => WhenElected(state, elected, events, unixNowMs, reasons),
             Vacant { Vacancy: var vacancy } => WhenVacant(state, vacancy, events, unixNowMs, reasons),
             Initializing { Claim: var claim } =>
-                (SituationKind.Initializing, $"{claim.Node} initializes the cluster; the others wait and clone from it afterwards"),
+                (SituationKind.Initializing, $"{claim.Node} is bootstrapping the cluster; the other members will then clone from {claim.Node}"),
             _ => WhenUninitialized(state, events, reasons),
         };
         if (state.Leadership is not Led)
@@ -41,17 +41,21 @@ public static class Situations
         if (voters.IsEmpty || voters.Any(static voter => voter.SeesLeader)) return null;
         int answering = voters.Count(static voter => voter.Answers), needed = voters.Length / 2 + 1;
         foreach (VoterHealth voter in voters)
-            reasons.Add($"{voter.Name} {(voter.Answers ? "answers and knows no leader of the Raft group" : "does not answer")}");
+            reasons.Add($"{voter.Name} {(voter.Answers ? "is reachable, but sees no Raft leader" : "is unreachable")}");
         if (answering < needed)
             reasons.Add(
-                "bring back enough nodes with their Raft directories; when they are gone for good, one survivor can go on alone: patroni-raft raft "
-                    + "force-new-cluster");
-        string last = state.Lease is { } lease ? $"; {lease.Holder} led last, and may write only until the lease that it renewed last is over" : "";
+                "start or reconnect the missing voters. If they are permanently lost, recover on one surviving node with "
+                    + "'patroni-raft raft force-new-cluster'; see docs/membership.md");
+        string last = state.Lease is { } lease ? $". The last leader was {lease.Holder}, {WithoutQuorum(state, lease)}" : "";
         return answering < needed
-            ? $"the Raft group has no quorum: {answering} of {voters.Length} voters answer and {needed} are needed, so nothing can be decided{last}"
-            : $"the Raft group has no leader at this moment although {answering} of {voters.Length} voters answer; that lasts for an election, or their Raft "
-                + $"ports cannot reach each other{last}";
+            ? $"the Raft group has no quorum: {answering} of {voters.Length} voters are reachable and {needed} are needed, so no failover is possible{last}"
+            : $"there is no Raft leader, although {answering} of {voters.Length} voters are reachable. "
+                + $"If this lasts longer than a Raft election, check the network between the Raft ports{last}";
     }
+
+    private static string WithoutQuorum(ClusterState state, LeaderLease lease) => lease.Unbounded
+        ? "whose lease does not expire because of a cluster pause"
+        : "which cannot accept writes after its lease expires" + (state.FailsafeTopology.IsEmpty ? "" : ", unless failsafe mode keeps the primary");
 
     private static (SituationKind, string) WhenOverdue(
         ClusterState state, Led led, ImmutableArray<EventRecord> events, ExpectedFailover failover, long ageMs, ImmutableArray<string>.Builder reasons)
@@ -70,21 +74,22 @@ public static class Situations
         bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 };
         if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
-                ? $"the cluster is paused and the lease of {lease.Holder} needs no renewals: nothing fails over until it is resumed"
-                : $"the pause is over, but {lease.Holder} has not renewed since: its lease has no end, and only an operator who knows that it does not run "
-                    + $"may end it");
+                ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover until you run 'patroni-raft resume'"
+                : $"the cluster was resumed, but {lease.Holder} still has the non-expiring lease of the cluster pause. "
+                    + $"If {lease.Holder} is down, make sure that its PostgreSQL is stopped and run 'patroni-raft raft expire'");
         else if (age >= lease.TtlMs)
             reasons.Add(
-                $"the lease was renewed {EventSentences.Seconds(age)} ago, more than its ttl of {EventSentences.Seconds(lease.TtlMs)}: it expires as soon as "
+                $"the lease was renewed {EventSentences.Seconds(age)} ago, more than its ttl of {EventSentences.Seconds(lease.TtlMs)}: the lease expires when "
                     + $"the Raft leader has counted the ttl on its own clock");
         else if (lease.RenewedUnixMs > 0)
             reasons.Add(
-                $"its lease was renewed {EventSentences.Seconds(age)} ago and lasts {EventSentences.Seconds(lease.TtlMs)}"
-                    + (isTroubled ? "" : "; as long as it is renewed nothing fails over"));
+                $"the lease was renewed {EventSentences.Seconds(age)} ago and lasts {EventSentences.Seconds(lease.TtlMs)}"
+                    + (isTroubled ? "" : "; no failover is pending"));
         AddHolder(state, led, reasons);
         AddRequest(state, events, led, reasons);
         AddReplicas(state, led, isLeaderLost: false, reasons);
-        return (SituationKind.Led, $"{lease.Holder} leads under epoch {lease.Epoch}, primary on timeline {led.Promotion.Timeline}");
+        return (SituationKind.Led,
+            $"{lease.Holder} is the {(state.IsStandbyCluster ? "standby leader" : "primary")} on timeline {led.Promotion.Timeline} (epoch {lease.Epoch})");
     }
 
     private static void AddReplicas(ClusterState state, Led led, bool isLeaderLost, ImmutableArray<string>.Builder reasons)
@@ -95,8 +100,8 @@ public static class Situations
             if (member.Report.CannotReachLeader) reasons.Add($"{member.Name} cannot connect to PostgreSQL on {led.Lease.Holder}");
             // A standby cannot stream from a primary that is down or out of reach, and a failover does not ask that of it.
             reasons.Add(Succession.WhyUnfit(state, member, isLeaderLost || member.Report.CannotReachLeader) is { } unfit
-                ? $"{member.Name} could not take over: {unfit}"
-                : $"{member.Name} could take over");
+                ? $"{member.Name} cannot take over: {unfit}"
+                : $"{member.Name} can take over");
             AddProblems(member, reasons);
         }
     }
@@ -104,7 +109,7 @@ public static class Situations
     private static void AddProblems(Member? member, ImmutableArray<string>.Builder reasons)
     {
         if (member is not { Presence: MemberPresence.Alive }) return;
-        foreach (MemberProblem problem in ProblemList.In(member.Report).Items) reasons.Add($"{member.Name} says: {problem.Describe()}");
+        foreach (MemberProblem problem in ProblemList.In(member.Report).Items) reasons.Add($"{member.Name} reports: {problem.Describe()}");
     }
 
     private static void AddHolder(ClusterState state, Led led, ImmutableArray<string>.Builder reasons)
@@ -115,8 +120,8 @@ public static class Situations
         {
             string limit = EventSentences.Seconds(state.Settings.PrimaryStartTimeoutMs);
             reasons.Add(
-                $"its PostgreSQL is {EventSentences.Words(holder.Report.State.ToString())}; its agent keeps the lease and starts it again in place, and "
-                    + $"gives leadership away when that fails or takes more than primary_start_timeout ({limit})");
+                $"the PostgreSQL state on {holder.Name} is '{EventSentences.Words(holder.Report.State.ToString())}'. The agent keeps the lease and restarts "
+                    + $"PostgreSQL. A failover follows if the start fails or takes longer than primary_start_timeout ({limit})");
         }
         AddProblems(holder, reasons);
     }
@@ -138,23 +143,23 @@ public static class Situations
     {
         LeaderLease lease = elected.Lease;
         long? since = SinceMs(events, lease.Epoch.Index);
-        if (!lease.OwnRenewal) reasons.Add("it has not renewed the lease itself yet, and must not become writable before");
+        if (!lease.OwnRenewal) reasons.Add($"{lease.Holder} must renew the lease once before PostgreSQL may accept writes");
         else if (state.Members.TryGetValue(lease.Holder, out Member? holder))
             reasons.Add(
-                $"its PostgreSQL is {EventSentences.Words(holder.Report.Role.ToString())}, "
+                $"PostgreSQL on {lease.Holder} has role {EventSentences.Words(holder.Report.Role.ToString())} and state "
                     + $"{EventSentences.Words(holder.Report.State.ToString())}");
-        reasons.Add($"if it does not renew for {EventSentences.Seconds(lease.TtlMs)} the lease expires and another is elected");
-        return (SituationKind.BeingPromoted, $"{lease.Holder} was elected under epoch {lease.Epoch} and is being promoted{For(since, unixNowMs)}");
+        reasons.Add($"if {lease.Holder} does not renew its lease for {EventSentences.Seconds(lease.TtlMs)}, a new leader election starts");
+        return (SituationKind.BeingPromoted, $"{lease.Holder} was elected (epoch {lease.Epoch}) and is being promoted{For(since, unixNowMs)}");
     }
 
     private static (SituationKind, string) WhenVacant(
         ClusterState state, Vacancy vacancy, ImmutableArray<EventRecord> events, long unixNowMs, ImmutableArray<string>.Builder reasons)
     {
-        string headline = $"nobody leads{For(SinceMs(events, vacancy.Id.Index), unixNowMs)}: {vacancy.Detail}";
-        if (vacancy.Candidate is { } only) reasons.Add($"only {only} may take over, until it answered");
+        string headline = $"the cluster has no leader{For(SinceMs(events, vacancy.Id.Index), unixNowMs)}: {vacancy.Detail}";
+        if (vacancy.Candidate is { } only) reasons.Add($"the first round of the election is reserved for {only}");
         foreach (Stand stand in vacancy.Stands.Values)
             reasons.Add(
-                $"{stand.Node} stands with timeline {stand.Timeline}, WAL to {stand.EndOfWal}, failover_priority "
+                $"{stand.Node} is a candidate with timeline {stand.Timeline}, WAL up to {stand.EndOfWal}, failover_priority "
                     + $"{stand.FailoverPriority}{Refusal(events, vacancy, stand.Node)}");
         foreach (Decline decline in vacancy.Declines.Values) reasons.Add($"{decline.Node} declined: {decline.Reason}");
         int awaited = 0;
@@ -163,24 +168,24 @@ public static class Situations
             if (peer.Kind != PeerKind.Data || vacancy.Stands.ContainsKey(peer.Name) || vacancy.Declines.ContainsKey(peer.Name)) continue;
             bool former = peer.Name == vacancy.FormerHolder;
             if (!former) awaited++;
-            reasons.Add($"{peer.Name} {(former ? "led before and is not waited for" : "is awaited")}: {Doing(state, peer.Name)}");
+            reasons.Add($"{peer.Name} {(former ? "is the old leader, and the election does not wait for its response" : "has not responded yet")}: {Doing(state, peer.Name)}");
         }
         if (state.Sync is { Leader: { } primary } set)
         {
-            string answers = set.Quorum > 0 ? $", a standby when {set.Quorum} of the others answered without being ahead" : "";
-            reasons.Add($"synchronous mode: only {EventSentences.Names([primary, .. set.Standbys.Select(static m => m.Node)])} can be elected{answers}; "
-                + "'failover --candidate NODE --accept-data-loss' overrules that, and may lose acknowledged commits");
+            string answers = set.Quorum > 0 ? $". A standby needs {set.Quorum} of the others to confirm that they have no newer WAL" : "";
+            reasons.Add($"synchronous mode: only {EventSentences.Names([primary, .. set.Standbys.Select(static m => m.Node)])} can be elected{answers}. "
+                + "'patroni-raft failover --candidate NODE --accept-data-loss' overrides this rule and may lose acknowledged commits");
         }
         AddWaysOut(state, vacancy, reasons);
         if (state.Settings.Pause)
         {
-            reasons.Add("the cluster is paused, so nobody stands by himself: resume it, or name who shall lead with 'failover --candidate'");
+            reasons.Add("the cluster is paused, so there is no automatic failover: run 'patroni-raft resume' or 'patroni-raft failover --candidate NODE'");
             return (SituationKind.Paused, headline);
         }
         if ((vacancy.LastFruitlessIndex > 0 && vacancy.LastFruitlessIndex >= vacancy.LastAnswerIndex) || (awaited == 0 && vacancy.Stands.IsEmpty))
         {
             reasons.Add(
-                "the round stays open: it is decided again when somebody answers anew, and an operator may name a candidate with 'failover --candidate'");
+                "no candidate is eligible, and the election stays open. Start an eligible member, or run 'patroni-raft failover --candidate NODE'");
             return (SituationKind.NobodyEligible, headline);
         }
         return (SituationKind.ElectionOpen, headline);
@@ -193,7 +198,7 @@ public static class Situations
         {
             if (events[i].Event is not ElectionFruitless fruitless || fruitless.Vacancy != vacancy.Id) continue;
             CandidateVerdict? verdict = fruitless.Refusals.FirstOrDefault(refused => refused.Node == node);
-            return verdict is null ? "" : $"; refused: {verdict.Reason}";
+            return verdict is null ? "" : $"; not eligible: {verdict.Reason}";
         }
         return "";
     }
@@ -214,16 +219,16 @@ public static class Situations
         if (current.Length == 0 && (vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted)
             || (state.Members.Keys.All(vacancy.Declines.ContainsKey) && state.Members.Values.Any(static member => member.Report.IsReverted))))
         {
-            reasons.Add("no candidate contains the last promotion. If no other copy will come back, 'patroni-raft remove' makes the cluster forget its "
-                + "history, and the remaining data is adopted; see docs/data-protection.md");
+            reasons.Add("no candidate contains the last promotion. If no newer copy of the data can be recovered, run 'patroni-raft remove': "
+                + "the cluster then forgets its timeline history and adopts the remaining data; see docs/data-protection.md");
         }
     }
 
     private static string Doing(ClusterState state, NodeName node)
     {
-        if (!state.Members.TryGetValue(node, out Member? member)) return "it has never reported";
-        if (member.Presence == MemberPresence.Silent) return "it stopped reporting";
-        return $"it last reported its PostgreSQL as {EventSentences.Words(member.Report.State.ToString())}";
+        if (!state.Members.TryGetValue(node, out Member? member)) return "its agent has never reported";
+        if (member.Presence == MemberPresence.Silent) return "its agent stopped reporting";
+        return $"its last reported PostgreSQL state is {EventSentences.Words(member.Report.State.ToString())}";
     }
 
     private static (SituationKind, string) WhenUninitialized(ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<string>.Builder reasons)
@@ -234,7 +239,7 @@ public static class Situations
         }
         if (events.LastOrDefault(static record => record.Event is InitializationAbandoned) is { } abandoned)
             reasons.Add($"the last attempt: {EventSentences.Of(abandoned.Event)}");
-        reasons.Add("the first formation needs all initial members, registered and reporting");
+        reasons.Add("the bootstrap starts when the agents of all initial members are running and reporting");
         return (SituationKind.Uninitialized, "there is no PostgreSQL cluster yet");
     }
 
@@ -246,5 +251,5 @@ public static class Situations
     }
 
     private static string For(long? sinceMs, long unixNowMs) =>
-        sinceMs is { } since ? $", for {EventSentences.Seconds(Math.Max(0, unixNowMs - since))} now" : "";
+        sinceMs is { } since ? $" (for {EventSentences.Seconds(Math.Max(0, unixNowMs - since))} so far)" : "";
 }

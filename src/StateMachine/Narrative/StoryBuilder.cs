@@ -66,7 +66,7 @@ internal sealed class StoryBuilder
             steps.Add(new(opened.LastRenewalUnixMs, 0, "lease.renew", before.Holder switch
             {
                 HolderRole.Primary => $"{holder} renewed its lease for the last time: WAL written to {opened.LastLeaderLsn}, ttl {ttl}",
-                HolderRole.StandbyLeader => $"{holder} renewed its lease for the last time: the cluster's WAL went to {opened.LastLeaderLsn}, ttl {ttl}",
+                HolderRole.StandbyLeader => $"{holder} renewed its lease for the last time: the cluster's WAL had reached {opened.LastLeaderLsn}, ttl {ttl}",
                 _ => $"{holder} last held its lease, without having reported a promotion: ttl {ttl}",
             }));
             if (before.SilenceOf(holder) is { } silence && silence.UnixMs >= opened.LastRenewalUnixMs) Tell(silence);
@@ -173,7 +173,7 @@ internal sealed class StoryBuilder
             if (first)
                 steps.Add(
                     new(record.UnixMs, record.Id, record.Rule,
-                        $"{e.Node} streams from {promotion!.Node} on timeline "
+                        $"{e.Node} started streaming from {promotion!.Node} on timeline "
                             + $"{e.Timeline}{How(otherData ? e.Origin : isFormer ? formerOrigin : DataOrigin.Unknown)}"));
             else if (newNote || (isFormer && otherData)) Tell(record);
         }
@@ -186,7 +186,7 @@ internal sealed class StoryBuilder
     private static string How(DataOrigin origin) => origin switch
     {
         DataOrigin.Rewound => " after pg_rewind",
-        DataOrigin.Cloned => " after it was cloned",
+        DataOrigin.Cloned => " after cloning",
         _ => "",
     };
 
@@ -214,6 +214,9 @@ internal sealed class StoryBuilder
                 : null,
             Decision = elected is null ? null : WinningRule.Of(elected.Winner, elected.Candidates),
             Phases = Phases(),
+            OutageNote = primaryLost is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, FormerHolder: var stalled } }
+                ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."
+                : null,
             Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection), discarded),
             Discarded = [.. discarded],
             Fenced = Fence,
@@ -234,25 +237,28 @@ internal sealed class StoryBuilder
 
     private string Headline(NodeName? to)
     {
-        string who = to is { } winner ? winner.ToString() : "nobody";
+        string who = to is { } winner ? winner.ToString() : "no member";
         string text = (opening?.Reason, Former) switch
         {
             (null, _) when elected is { Vacancy.Index: 0 } => $"{who} became the first leader of the new cluster",
-            (null, _) => $"{who} was elected; why leadership had fallen vacant is no longer kept",
-            (VacancyReason.Adopted, _) => $"{(to is null ? "nobody leads" : $"{who} leads")} the cluster that was adopted",
-            (VacancyReason.LeaseExpired, { } from) when from == to => $"the lease of {from} expired, and it won the election itself",
+            (null, _) => $"{who} was elected; the event log no longer contains the cause",
+            (VacancyReason.Adopted, _) => $"existing data was adopted, and {who} was elected leader",
+            (VacancyReason.LeaseExpired, { } from) when from == to => $"the lease of {from} expired, and {from} was elected again",
             (VacancyReason.LeaseExpired, var from) => $"the lease of {from} expired, and {who} took over",
+            (VacancyReason.Switchover or VacancyReason.Failover, var from) when to is null => $"{from} stepped down on request, and no member took over",
             (VacancyReason.Switchover, var from) => $"switchover from {from} to {who}",
-            (VacancyReason.Failover, var from) => $"an operator's failover from {from} to {who}",
+            (VacancyReason.Failover, var from) => $"manual failover from {from} to {who}",
             (VacancyReason.Shutdown, var from) => $"{from} was shut down, and {who} took over",
             (VacancyReason.Fenced, var from) => $"an operator fenced {from}, and {who} took over",
-            (VacancyReason.StandbysDetached, var from) => $"the synchronous standbys of {from} found it gone, and {who} took over before its lease ended",
+            (VacancyReason.StandbysDetached, var from) => $"the synchronous standbys lost contact with {from}, and {who} took over before the lease expired",
             (VacancyReason.DataReverted, var from) => $"the data of {from} went back in time, and {who} took over",
+            (VacancyReason.Stalled, var from) when primaryLost is { HasWritten: false } =>
+                $"the standby leader {from} stalled or could not reach the remote primary, and {who} took over",
             (VacancyReason.Stalled, var from) => $"PostgreSQL on {from} stopped serving clients, and {who} took over",
             (VacancyReason.PromotionFailed, var from) => $"{from} could not be promoted, and {who} took over",
-            (_, var from) => $"the PostgreSQL of {from} could not run, and {who} took over",
+            (_, var from) => $"PostgreSQL on {from} could not run, and {who} took over",
         };
-        if (to is not null && promotion is null) text += "; it has not become primary";
+        if (to is not null && promotion is null) text += $"; {who} has not reported a promotion";
         return text;
     }
 
@@ -281,19 +287,19 @@ internal sealed class StoryBuilder
 
     private FormerLeader Fate(NodeName former)
     {
-        if (former == elected?.Winner) return new(former, FormerFate.LeadsAgain, electedRecord!.UnixMs, "it won the election and leads again");
-        if (formerRemoved) return new(former, FormerFate.Removed, formerMs, "an operator removed it");
+        if (former == elected?.Winner) return new(former, FormerFate.LeadsAgain, electedRecord!.UnixMs, "was elected leader again");
+        if (formerRemoved) return new(former, FormerFate.Removed, formerMs, "was removed by an operator");
         if (followers.GetValueOrDefault(former)?.StreamingUnixMs is { } back)
         {
             return formerOrigin switch
             {
-                DataOrigin.Rewound => new(former, FormerFate.Rewound, back, "it was rewound and streams from the new primary"),
-                DataOrigin.Cloned => new(former, FormerFate.Cloned, back, "it was cloned anew and streams from the new primary"),
-                _ => new(former, FormerFate.Rejoined, back, "it streams from the new primary with the data that it had"),
+                DataOrigin.Rewound => new(former, FormerFate.Rewound, back, "was rewound with pg_rewind and rejoined as a replica"),
+                DataOrigin.Cloned => new(former, FormerFate.Cloned, back, "was re-cloned and rejoined as a replica"),
+                _ => new(former, FormerFate.Rejoined, back, "rejoined as a replica without pg_rewind"),
             };
         }
         return formerHeard
-            ? new(former, FormerFate.Waits, formerMs, formerNote.Length > 0 ? $"it waits: {formerNote}" : "it reports and does not stream yet")
-            : new(former, FormerFate.Unheard, null, formerMs is null ? "nothing was heard of it since" : "it stopped reporting");
+            ? new(former, FormerFate.Waits, formerMs, formerNote.Length > 0 ? $"not streaming yet: {formerNote}" : "reporting, but not streaming yet")
+            : new(former, FormerFate.Unheard, null, formerMs is null ? "has not reported since losing the lease" : "stopped reporting");
     }
 }

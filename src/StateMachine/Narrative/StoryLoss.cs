@@ -23,7 +23,7 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
     /// <summary>How far the WAL went, in words.</summary>
     public string Reach => HasWritten
         ? $"{Opening.FormerHolder} had written up to {Opening.LastLeaderLsn}"
-        : $"the cluster's WAL was known to go to {Opening.LastLeaderLsn}";
+        : $"the cluster's WAL had reached {Opening.LastLeaderLsn}";
 }
 
 /// <summary>What a change of leadership may have lost, as far as the log can tell: positions at renewals, a clean stop, the synchronous set.</summary>
@@ -36,9 +36,9 @@ internal static class StoryLoss
     /// <param name="data">The life of its data that each member had reported when the election closed.</param>
     public static LossVerdict Of(PrimaryLoss? loss, LeaderElected? elected, FenceFacts? fence, IReadOnlyDictionary<NodeName, Incarnation> data)
     {
-        if (loss is not { Opening: { FormerHolder: { } former } opening }) return Nothing(LossKind.NotApplicable, "there was no primary before");
+        if (loss is not { Opening: { FormerHolder: { } former } opening }) return Nothing(LossKind.NotApplicable, "Not applicable: there was no earlier primary.");
         if (elected is null)
-            return Nothing(LossKind.NotApplicable, $"nobody has won yet; {loss.Reach}") with { LeaderLsn = opening.LastLeaderLsn };
+            return Nothing(LossKind.NotApplicable, $"Not known until a leader is elected: {loss.Reach}.") with { LeaderLsn = opening.LastLeaderLsn };
         bool HasOtherData(SyncMember member) =>
             member.Incarnation != Incarnation.None && data.GetValueOrDefault(member.Node) is var now && now != Incarnation.None && now != member.Incarnation;
         Lsn had = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.EndOfWal ?? default;
@@ -47,18 +47,20 @@ internal static class StoryLoss
         // WAL after a fork is not the former primary's, however far it goes.
         had = elected.ForkLsn ?? had;
         NodeName[] vanished = [.. loss.Vanished.Where(node => node != elected.Winner).Distinct()];
-        string unknown = isNewGroup ? "; the group was formed anew, and what primaries committed of which the lost group alone knew may be missing"
-            : vanished.Length > 0 ? $"; {EventSentences.Names(vanished)} won before and vanished, and may have committed as primary without the log knowing it"
+        string unknown = isNewGroup ? " The Raft group was re-created, so commits of a primary that only the lost voters knew about may be missing."
+            : vanished.Length > 0 ? $" {EventSentences.Names(vanished)} won an earlier election and then lost the lease. Any commits made there may be missing."
             : "";
         bool isRefilled = elected.Continuity == DataContinuity.Refilled;
         bool mayLackOwnWal = isReverted || isRefilled || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
-        if (unknown.Length == 0 && elected.Winner == former && !mayLackOwnWal && !HasOtherData(new(former, loss.Data)))
+        bool hasOwnWal = elected.Winner == former && !mayLackOwnWal && !HasOtherData(new(former, loss.Data));
+        if (unknown.Length == 0 && hasOwnWal)
             return new(LossKind.Nothing, 0, opening.LastLeaderLsn, had, 0,
-                $"{former} leads again with its own WAL, to {had}: nothing is lost{Restarted(elected)}");
+                $"No data loss: {former} was elected again with its own WAL, up to {had}.{Restarted(elected)}");
         long missing = Lsn.Lag(had, opening.LastLeaderLsn);
-        if (unknown.Length == 0 && opening.ShutdownLsn.IsValid && had > opening.ShutdownLsn)
+        bool hasShutdownCheckpoint = opening.ShutdownLsn.IsValid && had > opening.ShutdownLsn;
+        if (unknown.Length == 0 && hasShutdownCheckpoint)
             return new(LossKind.Nothing, 0, opening.ShutdownLsn, had, 0,
-                $"nothing: {former} stopped cleanly with its last checkpoint at {opening.ShutdownLsn}, and {elected.Winner} had its WAL to {had}");
+                $"No data loss: {former} stopped cleanly with its shutdown checkpoint at {opening.ShutdownLsn}, and {elected.Winner} had WAL up to {had}.");
         long unseen = opening.ShutdownLsn.IsValid || opening.LastRenewalUnixMs == 0 ? 0 : Math.Max(0, End(loss.Record, fence) - opening.LastRenewalUnixMs);
         // Who leads from outside of the set was wanted all the same, by an operator; and whose data were replaced is outside of it.
         SyncState set = vanished.Length > 0 ? loss.Set : opening.Sync;
@@ -68,25 +70,31 @@ internal static class StoryLoss
         {
             (bool areEnough, string answers) = Answers(set.Quorum, counted, elected);
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
-                ? $"no commit that waited for the synchronous standbys ({Standbys(set)}): "
-                    + $"{elected.Winner} may lead only because it has all of them{answers}{Behind(missing, loss, had)}{Restarted(elected)}"
-                : $"commits that other standbys confirmed, and {elected.Winner} did not: it leads with WAL to {had}, without the answers that prove it to have "
-                    + $"them all{answers}");
+                ? $"No synchronous commit was lost: {elected.Winner} had every commit that waited for the synchronous standbys "
+                    + $"({Standbys(set)}).{answers}{Behind(missing, loss, had)}{Restarted(elected)}"
+                : $"Possible data loss: commits that only other standbys confirmed may be missing. "
+                    + $"{elected.Winner} was elected with WAL up to {had}, without enough confirmations.{answers}");
         }
         string why = isReverted ? $"the data of {elected.Winner} had gone back in time, and an operator accepted the loss"
             : isRefilled ? $"the data directory of {elected.Winner} is a copy from before its last promotion"
-            : mayLackOwnWal ? $"{elected.Winner} is on a timeline that forks from the former primary's at {had}"
-            : set.Leader is null ? "replication was asynchronous as far as the cluster manages it"
+            : mayLackOwnWal ? $"{elected.Winner} is on a timeline that forks from the old primary's timeline at {had}"
+            : set.Leader is null ? "replication is asynchronous"
             : set.Leader == elected.Winner || set.Standbys.Any(member => member.Node == elected.Winner)
-                ? $"the data of {elected.Winner} are not those that the synchronous set relied on"
-                : $"{elected.Winner} was no synchronous standby ({(set.Standbys.IsEmpty ? "there was none" : $"those were: {Standbys(set)}")})";
-        return missing > 0
-            ? new(LossKind.Known, missing, opening.LastLeaderLsn, had, unseen,
-                $"{missing} bytes of WAL at least: {loss.Reach}, the WAL of {elected.Winner} ended at {had}"
-                    + $"{(isNewGroup ? "" : $"; {why}")}{Tail(unseen, former)}{unknown}")
-            : new(LossKind.Possible, 0, opening.LastLeaderLsn, had, unseen,
-                $"nothing is known to be missing: {loss.Reach}{(loss.HasWritten ? " when it last said so" : "")}, and the WAL of {elected.Winner} "
-                    + $"went to {had}{(isRefilled ? $"; {why}" : "")}{Tail(unseen, former)}{unknown}");
+                ? $"{elected.Winner} did not have the data directory that the synchronous set relied on"
+                : $"{elected.Winner} was not a synchronous standby ({(set.Standbys.IsEmpty ? "there was none" : $"the synchronous set was {Standbys(set)}")})";
+        string because = isNewGroup ? "" : $", because {why}";
+        string positions = $"Last known positions: {loss.Reach}, and {elected.Winner} had WAL up to {had}.";
+        string atRisk = !loss.HasWritten ? $"WAL that only {former} had received"
+            : unseen > 0 ? $"commits made on {former} after {TimeText.Utc(opening.LastRenewalUnixMs)}"
+            : $"the last commits made on {former}";
+        if (missing > 0)
+            return new(LossKind.Known, missing, opening.LastLeaderLsn, had, unseen,
+                $"Data loss: at least {missing} bytes of WAL are missing{because}. {positions}"
+                    + $"{(unseen > 0 ? $" In addition, {atRisk} may be missing." : "")}{unknown}");
+        // A winner with all WAL of the old primary can only lack the commits of another, unrecorded primary.
+        return new(LossKind.Possible, 0, opening.LastLeaderLsn, had, unseen, hasOwnWal || hasShutdownCheckpoint
+            ? $"Possible data loss.{unknown} {positions}"
+            : $"Possible data loss: {atRisk} may be missing{because}.{unknown} {positions}");
     }
 
     /// <summary>
@@ -98,8 +106,8 @@ internal static class StoryLoss
         if (discarded.Count == 0) return verdict;
         string found = string.Join(". ", discarded.Select(EventSentences.Of));
         return verdict.Kind is LossKind.Possible or LossKind.Nothing && discarded.Any(static member => member.Wal.Commits > 0)
-            ? verdict with { Kind = LossKind.Known, Sentence = $"commits were lost: {found}" }
-            : verdict with { Sentence = $"{verdict.Sentence}. {found}" };
+            ? verdict with { Kind = LossKind.Known, Sentence = $"Data loss: commits were lost. {found}." }
+            : verdict with { Sentence = $"{verdict.Sentence} {found}." };
     }
 
     /// <summary>When the former primary could not commit any more: its own clock says so when its guard killed all of it, else the vacancy does.</summary>
@@ -108,7 +116,7 @@ internal static class StoryLoss
 
     /// <summary>The log cannot detect a snapshot that is newer than the member's last report.</summary>
     private static string Restarted(LeaderElected elected) => elected.Continuity == DataContinuity.Restarted
-        ? $". {elected.Winner} was restarted before the election, so this assumes that its disk kept the WAL that it flushed after its last report"
+        ? $" {elected.Winner} was restarted before the election, so this result assumes that its disk kept all flushed WAL."
         : "";
 
     private static string Standbys(SyncState set) => EventSentences.Names(set.Standbys.Select(static member => member.Node));
@@ -128,17 +136,14 @@ internal static class StoryLoss
         string[] answers = [.. elected.Candidates
             .Where(verdict => others.Contains(verdict.Node) && verdict.EndOfWal.IsValid)
             .Where(verdict => verdict.Timeline == won?.Timeline && verdict.EndOfWal <= won.EndOfWal)
-            .Select(static verdict => $"{verdict.Node} (WAL to {verdict.EndOfWal})")];
-        return (answers.Length >= quorum, $"; {quorum} of {EventSentences.Names(others)} had to answer without being ahead of it, and "
-            + $"{(answers.Length == 0 ? "nobody" : string.Join(", ", answers))} did");
+            .Select(static verdict => $"{verdict.Node} (WAL up to {verdict.EndOfWal})")];
+        return (answers.Length >= quorum, $" Quorum mode needed {quorum} of {EventSentences.Names(others)} to confirm having no newer WAL. "
+            + $"Confirmed by: {(answers.Length == 0 ? "no member" : string.Join(", ", answers))}.");
     }
 
     private static string Behind(long missing, PrimaryLoss loss, Lsn had) => missing > 0
-        ? $"; {missing} bytes {(loss.HasWritten ? $"that {loss.Opening.FormerHolder} wrote" : "of the cluster's WAL")} up to {loss.Opening.LastLeaderLsn} "
-            + $"are not in its WAL to {had}: of them only what did not wait for standbys was acknowledged"
-        : "";
-
-    private static string Tail(long unseenMs, NodeName former) => unseenMs > 0
-        ? $"; what {former} committed within the {EventSentences.Seconds(unseenMs)} after its last renewal is there only if a standby received it before"
+        ? $" {missing} bytes {(loss.HasWritten ? $"that {loss.Opening.FormerHolder} wrote" : "of the cluster's WAL")} up to {loss.Opening.LastLeaderLsn} "
+            + $"are missing on the new leader, whose WAL ended at {had}. "
+            + "Clients received no acknowledgement for commits in this range, except for commits that did not wait for a standby."
         : "";
 }

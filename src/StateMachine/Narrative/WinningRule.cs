@@ -16,23 +16,26 @@ public sealed record WinningRule(string Rule, string Sentence)
     {
         CandidateVerdict? best = candidates.FirstOrDefault(verdict => verdict.Node == winner);
         CandidateVerdict? next = candidates.FirstOrDefault(verdict => verdict.Eligible && verdict.Node != winner);
-        if (best is null) return new("election.by-creation", "it created the cluster");
-        if (next is null) return new("election.by-default", $"it was the only eligible candidate, with WAL to {best.EndOfWal}");
+        if (best is null) return new("election.by-creation", $"{winner} bootstrapped the cluster");
+        if (next is null) return new("election.by-default", $"{winner} was the only eligible candidate, with WAL up to {best.EndOfWal}");
         if (best.Timeline != next.Timeline)
-            return new("election.by-timeline", $"its timeline {best.Timeline} is above {next.Timeline} of {next.Node}");
-        if (next.Why.Equals(Why.FeedsNotReady.Of()))
-            return new("election.by-feeds", $"its copies of logical slots are ready, and those of {next.Node} are not");
+            return new("election.by-timeline", $"{winner} had a newer timeline ({best.Timeline}) than {next.Node} ({next.Timeline})");
+        if (Matches(next.Why, Why.FeedsNotReady.Of()))
+            return new("election.by-feeds", $"the logical replication slots were ready on {winner}, but not on {next.Node}");
         if (best.EndOfWal != next.EndOfWal)
             return new("election.by-end-of-wal",
-                $"its WAL goes to {best.EndOfWal}, that of {next.Node} to {next.EndOfWal} ({Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes less)");
-        // Sites are older than codes in the state.
-        if (next.Why.Equals(Why.OtherSite.Of()) || next.Why.Equals(Why.OtherSite.Of().KeptAt(ClusterStateMachine.SitesLevel, Wording.Earlier)))
-            return new("election.by-site", $"its WAL is as long as that of {next.Node} ({best.EndOfWal}), and it is in the site of the former leader");
+                $"{winner} had the most WAL ({best.EndOfWal}), {Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes more than {next.Node} ({next.EndOfWal})");
+        if (Matches(next.Why, Why.OtherSite.Of()))
+            return new("election.by-site", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and was in the old leader's site");
         if (best.FailoverPriority != next.FailoverPriority)
             return new("election.by-priority",
-                $"its WAL is as long as that of {next.Node} ({best.EndOfWal}), and its failover_priority {best.FailoverPriority} is above "
-                    + $"{next.FailoverPriority}");
+                $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and a higher failover_priority "
+                    + $"({best.FailoverPriority} against {next.FailoverPriority})");
         return new("election.by-name",
-            $"it equals {next.Node} in WAL ({best.EndOfWal}) and failover_priority ({best.FailoverPriority}), and its name comes first");
+            $"{winner} tied with {next.Node} on WAL ({best.EndOfWal}) and failover_priority ({best.FailoverPriority}), and its name sorts first");
     }
+
+    // GET /events and states of low feature levels carry a reason's sentence without its code.
+    private static bool Matches(Grounds found, Grounds wanted) =>
+        found.Sentence == wanted.Sentence || found.Sentence == Wording.Earlier.Of(wanted);
 }

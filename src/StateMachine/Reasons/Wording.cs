@@ -14,10 +14,10 @@ public sealed class Wording(IReadOnlyDictionary<string, string> sentences)
     public static Wording English { get; } = new(Why.Sentences);
 
     /// <summary>
-    /// The words that states below <see cref="ClusterStateMachine.GroundsLevel"/> keep, alike in all versions. Who rewords a sentence of that time keeps the
-    /// former one here; a test compares with the record of them, <c>reasons.txt</c>.
+    /// The words that states below <see cref="ClusterStateMachine.GroundsLevel"/> keep, alike in all versions. A test
+    /// compares them with <c>reasons.txt</c>.
     /// </summary>
-    public static Wording Earlier { get; } = English;
+    public static Wording Earlier { get; } = new(FrozenSentences.Create());
 
     /// <summary>All sentences by code.</summary>
     public IReadOnlyDictionary<string, string> Sentences => sentences;

@@ -29,7 +29,7 @@ public sealed record ModeOrder(long SinceUnixMs, long? UntilUnixMs, string By, s
     public string After(string ordered) =>
         $"{ordered}{(By.Length > 0 ? $" by {By}" : "")}{(UntilUnixMs is { } until ? $" until {Utc(until)}" : "")}{(Reason.Length > 0 ? $": {Reason}" : "")}";
 
-    /// <summary>A moment as people read it anywhere: <c>2026-12-24 01:00:00 UTC</c>.</summary>
+    /// <summary>A time as the cluster state stores it in a refusal. Frozen; messages use <see cref="Values.TimeText"/>.</summary>
     public static string Utc(long unixMs) =>
         unixMs is >= 0 and < 253_402_300_800_000
             ? DateTimeOffset.FromUnixTimeMilliseconds(unixMs).ToString("yyyy-MM-dd HH:mm:ss 'UTC'", CultureInfo.InvariantCulture)

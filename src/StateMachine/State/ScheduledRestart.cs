@@ -29,8 +29,8 @@ public sealed record ScheduledRestart(
     public string? WhyOver(long postmasterStartUnixUs, long unixNowMs, DynamicConfiguration settings)
     {
         if (postmasterStartUnixUs != 0 && postmasterStartUnixUs != PostmasterStartUnixUs)
-            return "PostgreSQL was started again since it was scheduled";
-        return !settings.Pause && Schedules.IsStale(AtUnixMs, unixNowMs, settings) ? $"the time {AtText} passed while it could not be done" : null;
+            return "PostgreSQL has already been restarted since the request";
+        return !settings.Pause && Schedules.IsStale(AtUnixMs, unixNowMs, settings) ? $"the restart could not be performed at the scheduled time {AtText}" : null;
     }
 }
 
@@ -49,7 +49,7 @@ public sealed record RestartConditions(PostgresRole? Role, string? PostgresVersi
     {
         if (Role is { } role && role != report.Role) return $"its role is {Word(report.Role)}, not {Word(role)}";
         if (PostgresVersion is { } text && (!ServerVersionText.TryParse(text, out int below) || below <= report.ServerVersion))
-            return $"its PostgreSQL is {report.ServerVersion}, not below {text}";
+            return $"its PostgreSQL version is {report.ServerVersion}, not below {text}";
         return PendingOnly && report.PendingRestartJson.Length == 0 ? "no restart is pending" : null;
     }
 
