@@ -43,7 +43,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Cluster a has no primary
-              description: Nobody can write. `patroni-raft explain` on any node tells why nobody leads, and who is waited for.
+              description: Clients cannot write. Run `patroni-raft explain` on any node to see why there is no leader.
 
   - name: two of three nodes are gone, and the primary was fenced
     interval: 15s
@@ -58,7 +58,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Cluster a has no primary
-              description: Nobody can write. `patroni-raft explain` on any node tells why nobody leads, and who is waited for.
+              description: Clients cannot write. Run `patroni-raft explain` on any node to see why there is no leader.
 
   - name: all nodes of a cluster are gone at once, another lost one, and of a third nobody is to be asked any more
     interval: 15s
@@ -80,8 +80,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
-              summary: No node of cluster a answers
-              description: Nobody can write once the leases are over. Look at the machines and the network between them and Prometheus. Who took the cluster down for good takes its nodes out of scrape_configs.
+              summary: Prometheus cannot reach any node of cluster a
+              description: The cluster may be down. Check the hosts, the agents and the network to Prometheus. If the cluster was retired, remove its nodes from scrape_configs.
 
   - name: a PostgreSQL runs as primary, and nobody leads
     interval: 15s
@@ -97,7 +97,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Cluster a has no primary
-              description: Nobody can write. `patroni-raft explain` on any node tells why nobody leads, and who is waited for.
+              description: Clients cannot write. Run `patroni-raft explain` on any node to see why there is no leader.
 
   - name: a replica is cut off, and other clusters go on without a quorum, in failsafe mode and in pause
     interval: 15s
@@ -133,7 +133,7 @@ tests:
           - exp_labels: {severity: critical, scope: a, name: n1}
             exp_annotations:
               summary: A disk of n1 in a is full, fails or hangs
-              description: "The node gives leadership away and is not elected. `patroni-raft list` says which disk and what is wrong with it."
+              description: A leader with this problem steps down, and a replica is not elected. Run `patroni-raft list` to see the disk and the error.
 
   - name: the primary stalls
     interval: 15s
@@ -191,8 +191,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: a, name: n1}
             exp_annotations:
-              summary: Certificates of n1 in a end soon, or renewed ones cannot be used
-              description: "`GET /patroni` of that node says under `raft.certificate_trouble` which. Without those of `raft.tls` no lost connection between the nodes comes back."
+              summary: A certificate of n1 in a expires soon or cannot be reloaded
+              description: Renew the certificate named by `raft.certificate_trouble` in `GET /patroni` on that node. Nodes cannot reconnect with an expired `raft.tls` certificate.
 
   - name: two of three voters are left
     interval: 15s
@@ -207,8 +207,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: a}
             exp_annotations:
-              summary: The next failure stops cluster a
-              description: 2 voters are left, which is the least that can decide. Bring the missing ones back (`patroni-raft raft status`), or replace them.
+              summary: Cluster a loses its quorum if one more voter fails
+              description: Only 2 voters are left. Find the missing voters with `patroni-raft raft status`, and start or replace them.
 
   - name: a replica falls behind, and its primary was exchanged three times
     interval: 15s
@@ -225,21 +225,21 @@ tests:
           - exp_labels: {severity: warning, scope: a, name: n2}
             exp_annotations:
               summary: Replica n2 of a is 512MiB behind
-              description: Replicas that lag more than maximum_lag_on_failover (1 MiB unless configured) are not elected while others can be.
+              description: Replication lag above maximum_lag_on_failover (default 1 MiB) can exclude the replica from automatic failover. Check its network and disk.
       - eval_time: 12m
         alertname: PatroniRaftFailedOver
         exp_alerts:
           - exp_labels: {severity: info, scope: a, name: n1}
             exp_annotations:
               summary: n1 became primary of a within the last ten minutes
-              description: "`patroni-raft explain` tells why, step by step."
+              description: Run `patroni-raft explain` to see the cause and any possible data loss.
       - eval_time: 12m
         alertname: PatroniRaftFlapping
         exp_alerts:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Cluster a changed its primary 3 times within an hour
-              description: "`patroni-raft events` shows the reasons. `patroni-raft pause` stops automatic failovers while you look."
+              description: "`patroni-raft events` shows the causes. `patroni-raft pause` disables automatic failover while you investigate."
 
   - name: a slot fills the disk while a synchronous standby is missing
     interval: 15s
@@ -252,15 +252,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: a, name: n1, slot: barman, owner: nobody}
             exp_annotations:
-              summary: Replication slot barman on n1 of a keeps 20GiB of WAL
-              description: Its consumer is away or slow, and the disk fills. `patroni-raft slots` tells whose it is; `patroni-raft slots --drop NAME` gives it up.
+              summary: Replication slot barman on n1 of a retains 20GiB of WAL
+              description: The consumer is disconnected or slow, and the disk is filling. Check `patroni-raft slots`. Drop an unneeded slot with `patroni-raft slots --drop NAME`.
       - eval_time: 2m
         alertname: PatroniRaftSyncDegraded
         exp_alerts:
           - exp_labels: {severity: warning, scope: a}
             exp_annotations:
-              summary: Fewer standbys of a than wanted have had every commit, for 2m 0s
-              description: A further failure may leave nobody who may be elected. `GET /patroni` of the primary says under raft.sync what is waited for. In strict mode commits may stand still.
+              summary: Cluster a has had too few synchronous standbys for 2m 0s
+              description: Another failure may leave no eligible candidate, or block commits in strict mode. See `raft.sync` in `GET /patroni` on the primary for the cause.
 
   - name: in strict mode the last standby is gone
     interval: 15s
@@ -274,7 +274,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: Commits of a have waited for a synchronous standby for 1m 0s
-              description: Nobody can write, because synchronous_mode_strict is on and no standby is there. `patroni-raft list` says what is wrong with the replicas.
+              description: Commits are blocked, because synchronous_mode_strict is on and no synchronous standby is available. Check the replicas with `patroni-raft list`.
 
   - name: a standby cluster is cut off, and another follows by its archive
     interval: 15s
@@ -294,8 +294,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: b, name: m1}
             exp_annotations:
-              summary: Standby cluster b receives nothing from the other site
-              description: "What is written there from now on is lost with that site. `patroni-raft list` shows why, `patroni-raft dr status` what is missing."
+              summary: Standby cluster b receives no WAL from the remote primary
+              description: New commits would be lost if the primary cluster failed now. `patroni-raft list` shows the cause, and `patroni-raft dr status` shows the lag.
       - {eval_time: 70m, alertname: PatroniRaftSiteCutOff, exp_alerts: []}
 
   - name: of three standby clusters with an archive one is cut off, one has a dead archive, and one has nothing else than a dead archive
@@ -322,19 +322,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: d, name: p1}
             exp_annotations:
-              summary: Standby cluster d receives nothing from the other site
-              description: "What is written there from now on is lost with that site. `patroni-raft list` shows why, `patroni-raft dr status` what is missing."
+              summary: Standby cluster d receives no WAL from the remote primary
+              description: New commits would be lost if the primary cluster failed now. `patroni-raft list` shows the cause, and `patroni-raft dr status` shows the lag.
           - exp_labels: {severity: warning, scope: e, name: q1}
             exp_annotations:
-              summary: Standby cluster e receives nothing from the other site
-              description: "What is written there from now on is lost with that site. `patroni-raft list` shows why, `patroni-raft dr status` what is missing."
+              summary: Standby cluster e receives no WAL from the remote primary
+              description: New commits would be lost if the primary cluster failed now. `patroni-raft list` shows the cause, and `patroni-raft dr status` shows the lag.
       - eval_time: 70m
         alertname: PatroniRaftSiteCutOff
         exp_alerts:
           - exp_labels: {severity: warning, scope: f, name: r1}
             exp_annotations:
-              summary: Standby cluster f receives nothing from the other site
-              description: "What is written there from now on is lost with that site. `patroni-raft list` shows why, `patroni-raft dr status` what is missing."
+              summary: Standby cluster f receives no WAL from the remote primary
+              description: New commits would be lost if the primary cluster failed now. `patroni-raft list` shows the cause, and `patroni-raft dr status` shows the lag.
 
   - name: the line to the other site is too slow
     interval: 15s
@@ -347,8 +347,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: b, name: m1}
             exp_annotations:
-              summary: Standby cluster b is 512MiB behind the other site
-              description: So much would be lost with that site. The line is too slow for what is written there, or the disk of m1 is.
+              summary: Standby cluster b is 512MiB behind the remote primary
+              description: This WAL would be lost if the primary cluster failed now. Check the network bandwidth and the disk of m1.
 
   - name: a cluster that was paused and forgotten, and a new one that is paused
     interval: 1m
@@ -365,7 +365,7 @@ tests:
           - exp_labels: {severity: warning, scope: a}
             exp_annotations:
               summary: Cluster a has been paused for four hours
-              description: Nobody takes over when the primary fails. `patroni-raft resume` when the work is done.
+              description: Automatic failover is disabled. Run `patroni-raft resume` when the work is done.
 
   - name: a node that somebody fenced and forgot
     interval: 1m
@@ -387,5 +387,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, scope: a, name: n1}
             exp_annotations:
-              summary: n1 of a has been fenced or in maintenance for a day
-              description: One node less can take over. `patroni-raft list` says who ordered it and why; `patroni-raft maintenance off` and `unfence` end it.
+              summary: n1 of a has been manually fenced or in node maintenance for a day
+              description: "`patroni-raft list` shows the operator and the reason. Return the member to service with `patroni-raft maintenance off NODE` or `patroni-raft unfence NODE`."

@@ -1,5 +1,5 @@
 # Alerts for clusters of patroni-raft. Load it with rule_files in prometheus.yml; scrape /metrics of every node, witnesses too.
-# Every expression is per cluster (label scope) or per node (scope and name). What each alert asks of a person: docs/monitoring.md.
+# Every expression is per cluster (label scope) or per node (scope and name). See docs/monitoring.md.
 groups:
   - name: patroni-raft
     rules:
@@ -10,7 +10,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.scope }} has no primary
-          description: Nobody can write. `patroni-raft explain` on any node tells why nobody leads, and who is waited for.
+          description: Clients cannot write. Run `patroni-raft explain` on any node to see why there is no leader.
 
       - alert: PatroniRaftClusterSilent
         # Who does not answer has no metrics, so that nothing else here would ring: what a cluster said within the last day tells that there is one. A node that Prometheus is not to ask any more counts for nothing.
@@ -18,56 +18,56 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No node of cluster {{ $labels.scope }} answers
-          description: Nobody can write once the leases are over. Look at the machines and the network between them and Prometheus. Who took the cluster down for good takes its nodes out of scrape_configs.
+          summary: Prometheus cannot reach any node of cluster {{ $labels.scope }}
+          description: The cluster may be down. Check the hosts, the agents and the network to Prometheus. If the cluster was retired, remove its nodes from scrape_configs.
 
       - alert: PatroniRaftTwoPrimaries
         expr: sum by (scope) (patroni_primary) > 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Two nodes of cluster {{ $labels.scope }} say that they are primary
-          description: Compare `patroni-raft list` of both. Two clusters with one scope look the same; give them names of their own.
+          summary: More than one node of cluster {{ $labels.scope }} reports the primary role
+          description: Possible split brain. Compare `patroni-raft list` on these nodes. If they belong to separate clusters, give each cluster its own scope.
 
       - alert: PatroniRaftNoQuorum
         expr: max by (scope) (patroni_raft_has_leader) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: The Raft group of {{ $labels.scope }} has no leader
-          description: More than half of the voters must run and reach each other. `patroni-raft raft status` shows who is missing. Without a quorum the primary stops at the end of its lease.
+          summary: Cluster {{ $labels.scope }} has no Raft leader
+          description: No failover is possible. Except in failsafe mode or a cluster pause, the primary stops when its lease expires. Run `patroni-raft raft status`, and start or reconnect a majority of the voters.
 
       - alert: PatroniRaftAddressLost
         expr: sum by (scope, address) (patroni_raft_vip) != 1 unless on (scope) max by (scope) (patroni_standby_leader) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The address {{ $labels.address }} of cluster {{ $labels.scope }} is at {{ $value }} nodes
-          description: Clients that know this address do not reach the primary. `GET /patroni` of the primary tells why below `raft.vip`, and `patroni-raft list` who has it.
+          summary: The virtual IP {{ $labels.address }} of cluster {{ $labels.scope }} is assigned to {{ $value }} nodes instead of one
+          description: Clients may not reach the primary at this address. See `raft.vip` in `GET /patroni` on the primary for the cause.
 
       - alert: PatroniRaftOneMoreFailureStops
         expr: count by (scope) (patroni_raft_has_leader == 1) < max by (scope) (patroni_raft_peers) and count by (scope) (patroni_raft_has_leader == 1) <= floor(max by (scope) (patroni_raft_peers) / 2) + 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The next failure stops cluster {{ $labels.scope }}
-          description: "{{ $value }} voters are left, which is the least that can decide. Bring the missing ones back (`patroni-raft raft status`), or replace them."
+          summary: Cluster {{ $labels.scope }} loses its quorum if one more voter fails
+          description: Only {{ $value }} voters are left. Find the missing voters with `patroni-raft raft status`, and start or replace them.
 
       - alert: PatroniRaftNodeDown
         expr: up{job=~"patroni.*"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The agent at {{ $labels.instance }} does not answer
-          description: Its PostgreSQL may run on until the end of its lease. Look at the service on that machine.
+          summary: The agent at {{ $labels.instance }} is unreachable
+          description: PostgreSQL may still be running on that host. Check the host and the patroni-raft service.
 
       - alert: PatroniRaftPostgresDown
         expr: patroni_postgres_running == 0 unless patroni_raft_fenced == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: PostgreSQL of {{ $labels.name }} in {{ $labels.scope }} does not run
-          description: "`patroni-raft list` shows its state and a note that says what the agent waits for."
+          summary: PostgreSQL on {{ $labels.name }} in {{ $labels.scope }} is not running
+          description: Run `patroni-raft list` to see the state of the member and the cause.
 
       - alert: PatroniRaftMemberProblem
         # The codes that are left out have an alert of their own, or name a repair that is under way.
@@ -84,7 +84,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A disk of {{ $labels.name }} in {{ $labels.scope }} is full, fails or hangs
-          description: "The node gives leadership away and is not elected. `patroni-raft list` says which disk and what is wrong with it."
+          description: A leader with this problem steps down, and a replica is not elected. Run `patroni-raft list` to see the disk and the error.
 
       - alert: PatroniRaftPrimaryStalled
         expr: patroni_raft_primary_stalled == 1
@@ -106,24 +106,24 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Certificates of {{ $labels.name }} in {{ $labels.scope }} end soon, or renewed ones cannot be used
-          description: "`GET /patroni` of that node says under `raft.certificate_trouble` which. Without those of `raft.tls` no lost connection between the nodes comes back."
+          summary: A certificate of {{ $labels.name }} in {{ $labels.scope }} expires soon or cannot be reloaded
+          description: Renew the certificate named by `raft.certificate_trouble` in `GET /patroni` on that node. Nodes cannot reconnect with an expired `raft.tls` certificate.
 
       - alert: PatroniRaftLoopLate
         expr: patroni_raft_loop_age_seconds > 30
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The HA loop of {{ $labels.name }} in {{ $labels.scope }} has not turned for {{ $value }} s
-          description: The machine may be short of processor time, or a disk may hang.
+          summary: The HA loop of {{ $labels.name }} in {{ $labels.scope }} has not run for {{ $value }} s
+          description: Check the host for CPU starvation or a hung disk.
 
       - alert: PatroniRaftNotStreaming
         expr: patroni_replica == 1 and patroni_postgres_running == 1 and patroni_postgres_streaming == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Replica {{ $labels.name }} of {{ $labels.scope }} does not stream
-          description: It falls behind, and may not be electable. `patroni-raft list` shows what it does, its log why.
+          summary: Replica {{ $labels.name }} of {{ $labels.scope }} is not streaming
+          description: Replication lag grows, and the replica may not be eligible for failover. See `patroni-raft list` and the PostgreSQL log for the cause.
 
       - alert: PatroniRaftSiteCutOff
         # Whoever has a restore_command is "in archive recovery" as soon as nothing streams, whatever the archive brings: what is missing tells, or an hour without anything new.
@@ -131,16 +131,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Standby cluster {{ $labels.scope }} receives nothing from the other site
-          description: "What is written there from now on is lost with that site. `patroni-raft list` shows why, `patroni-raft dr status` what is missing."
+          summary: Standby cluster {{ $labels.scope }} receives no WAL from the remote primary
+          description: New commits would be lost if the primary cluster failed now. `patroni-raft list` shows the cause, and `patroni-raft dr status` shows the lag.
 
       - alert: PatroniRaftSiteLag
         expr: patroni_raft_site_lag_bytes > 256 * 1024 * 1024 and patroni_postgres_streaming == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Standby cluster {{ $labels.scope }} is {{ $value | humanize1024 }}B behind the other site
-          description: So much would be lost with that site. The line is too slow for what is written there, or the disk of {{ $labels.name }} is.
+          summary: Standby cluster {{ $labels.scope }} is {{ $value | humanize1024 }}B behind the remote primary
+          description: This WAL would be lost if the primary cluster failed now. Check the network bandwidth and the disk of {{ $labels.name }}.
 
       - alert: PatroniRaftLag
         # Of a PostgreSQL that does not run it is not known, and the metric is 0.
@@ -149,7 +149,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Replica {{ $labels.name }} of {{ $labels.scope }} is {{ $value | humanize1024 }}B behind
-          description: Replicas that lag more than maximum_lag_on_failover (1 MiB unless configured) are not elected while others can be.
+          description: Replication lag above maximum_lag_on_failover (default 1 MiB) can exclude the replica from automatic failover. Check its network and disk.
 
       - alert: PatroniRaftReplayPaused
         expr: patroni_xlog_paused == 1
@@ -157,21 +157,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Replay on {{ $labels.name }} of {{ $labels.scope }} is paused
-          description: Somebody called pg_wal_replay_pause() an hour ago or longer; `SELECT pg_wal_replay_resume()` ends it.
+          description: WAL replay has been paused for at least an hour. To continue, run `SELECT pg_wal_replay_resume()` on the replica.
 
       - alert: PatroniRaftFailedOver
         expr: patroni_primary == 1 and on (scope) max by (scope) (patroni_postgres_timeline) > min_over_time(max by (scope) (patroni_postgres_timeline > 0)[10m:15s])
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.name }} became primary of {{ $labels.scope }} within the last ten minutes"
-          description: "`patroni-raft explain` tells why, step by step."
+          description: Run `patroni-raft explain` to see the cause and any possible data loss.
 
       - alert: PatroniRaftFlapping
         expr: max by (scope) (patroni_postgres_timeline) - min_over_time(max by (scope) (patroni_postgres_timeline > 0)[1h:1m]) >= 3
         labels: {severity: critical}
         annotations:
           summary: Cluster {{ $labels.scope }} changed its primary {{ $value }} times within an hour
-          description: "`patroni-raft events` shows the reasons. `patroni-raft pause` stops automatic failovers while you look."
+          description: "`patroni-raft events` shows the causes. `patroni-raft pause` disables automatic failover while you investigate."
 
       - alert: PatroniRaftPausedForLong
         # Of a cluster that is younger than that, or was not asked before, nobody knows it.
@@ -179,65 +179,65 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.scope }} has been paused for four hours
-          description: Nobody takes over when the primary fails. `patroni-raft resume` when the work is done.
+          description: Automatic failover is disabled. Run `patroni-raft resume` when the work is done.
 
       - alert: PatroniRaftOutOfUseForLong
         expr: (min_over_time(patroni_raft_maintenance[1d]) == 1 or min_over_time(patroni_raft_fenced[1d]) == 1) and max_over_time(patroni_raft_fenced[10m] offset 1d)
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.name }} of {{ $labels.scope }} has been fenced or in maintenance for a day"
-          description: One node less can take over. `patroni-raft list` says who ordered it and why; `patroni-raft maintenance off` and `unfence` end it.
+          summary: "{{ $labels.name }} of {{ $labels.scope }} has been manually fenced or in node maintenance for a day"
+          description: "`patroni-raft list` shows the operator and the reason. Return the member to service with `patroni-raft maintenance off NODE` or `patroni-raft unfence NODE`."
 
       - alert: PatroniRaftFailsafeActive
         expr: max by (scope) (patroni_failsafe_mode_is_active) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The primary of {{ $labels.scope }} goes on without a quorum
-          description: All members promised not to take over. When one of them stops answering the primary stops. Repair the Raft group.
+          summary: The primary of {{ $labels.scope }} is running in failsafe mode without a quorum
+          description: The primary stops if any member becomes unreachable. Run `patroni-raft raft status`, and restore the quorum.
 
       - alert: PatroniRaftPendingRestart
         expr: patroni_pending_restart == 1
         for: 1d
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.name }} of {{ $labels.scope }} has waited for a restart for a day"
-          description: "`patroni-raft list -e` names the parameters; `patroni-raft restart {{ $labels.scope }} {{ $labels.name }}` brings them into force."
+          summary: "{{ $labels.name }} of {{ $labels.scope }} has had a pending restart for a day"
+          description: "`patroni-raft list -e` shows the changed parameters. Apply them with `patroni-raft restart {{ $labels.scope }} {{ $labels.name }}`."
 
       - alert: PatroniRaftSlowCommits
         expr: histogram_quantile(0.99, sum by (scope, le) (rate(patroni_raft_commit_latency_seconds_bucket[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred decisions of {{ $labels.scope }} takes longer than {{ $value | humanizeDuration }}"
-          description: The disks of the Raft directories or the network between the nodes are slow. Renewals of the lease take the same way; when they take longer than retry_timeout the primary is lost.
+          summary: The 99th percentile of Raft commit latency in {{ $labels.scope }} is {{ $value | humanizeDuration }}
+          description: Slow Raft commits delay lease renewals and can cause a failover. Check the disks of the Raft directories and the network between the nodes.
 
       - alert: PatroniRaftCommitsBlocked
         expr: max by (scope) (patroni_raft_sync_blocked_seconds) > 15
         labels: {severity: critical}
         annotations:
           summary: Commits of {{ $labels.scope }} have waited for a synchronous standby for {{ $value | humanizeDuration }}
-          description: Nobody can write, because synchronous_mode_strict is on and no standby is there. `patroni-raft list` says what is wrong with the replicas.
+          description: Commits are blocked, because synchronous_mode_strict is on and no synchronous standby is available. Check the replicas with `patroni-raft list`.
 
       - alert: PatroniRaftSyncDegraded
         expr: max by (scope) (patroni_raft_sync_degraded_seconds) > 60
         labels: {severity: warning}
         annotations:
-          summary: Fewer standbys of {{ $labels.scope }} than wanted have had every commit, for {{ $value | humanizeDuration }}
-          description: A further failure may leave nobody who may be elected. `GET /patroni` of the primary says under raft.sync what is waited for. In strict mode commits may stand still.
+          summary: Cluster {{ $labels.scope }} has had too few synchronous standbys for {{ $value | humanizeDuration }}
+          description: Another failure may leave no eligible candidate, or block commits in strict mode. See `raft.sync` in `GET /patroni` on the primary for the cause.
 
       - alert: PatroniRaftSlotKeepsWal
         expr: patroni_raft_slot_retained_bytes > 10 * 1024 * 1024 * 1024
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Replication slot {{ $labels.slot }} on {{ $labels.name }} of {{ $labels.scope }} keeps {{ $value | humanize1024 }}B of WAL
-          description: Its consumer is away or slow, and the disk fills. `patroni-raft slots` tells whose it is; `patroni-raft slots --drop NAME` gives it up.
+          summary: Replication slot {{ $labels.slot }} on {{ $labels.name }} of {{ $labels.scope }} retains {{ $value | humanize1024 }}B of WAL
+          description: The consumer is disconnected or slow, and the disk is filling. Check `patroni-raft slots`. Drop an unneeded slot with `patroni-raft slots --drop NAME`.
 
       - alert: PatroniRaftSlotLost
         expr: patroni_raft_slot_wal_status{status="lost"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The WAL that replication slot {{ $labels.slot }} on {{ $labels.name }} of {{ $labels.scope }} needs is gone
-          description: Slots of members are made anew by themselves. A consumer outside of the cluster has to start from a new copy, then `patroni-raft slots --drop NAME`.
+          summary: Replication slot {{ $labels.slot }} on {{ $labels.name }} of {{ $labels.scope }} has lost required WAL
+          description: The agent re-creates the slots of members. For an external consumer, run `patroni-raft slots --drop NAME` and initialize the consumer again.
