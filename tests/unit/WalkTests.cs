@@ -48,7 +48,7 @@ public sealed partial class WalkTests
             Assert.Contains($"({file})", list);
     }
 
-    [GeneratedRegex(@"^\d+\. .*$", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^\d+\. .*(\n {4}.*)*$", RegexOptions.Multiline)]
     private static partial Regex Steps();
 
     [GeneratedRegex("`([^`]+)`")]
