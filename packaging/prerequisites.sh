@@ -42,7 +42,7 @@ require_package() {
   local log; log=$(mktemp)
   if ! patiently install_packages "$@" >"$log" 2>&1 </dev/null; then
     tail -n 20 "$log" >&2; rm -f "$log"
-    fail "apt-get could not install $what ($*); its last lines are above"
+    fail "apt-get could not install $what ($*); see the output above"
   fi
   rm -f "$log"
 }
@@ -122,14 +122,14 @@ download_packages() { apt-get -q download "$@" || { as_root apt-get -q update &&
 unpack_packages() {
   local dir=$1 package
   shift
-  mkdir -p "$dir" || fail "cannot make $dir"
+  mkdir -p "$dir" || fail "cannot create $dir"
   (cd "$dir" && patiently download_packages "$@" && for package in *.deb; do dpkg-deb -x "$package" . || exit; done) >"$dir/log" 2>&1 </dev/null
 }
 
 # cannot_unpack WHAT DIR PACKAGE...
 cannot_unpack() {
   tail -n 5 "$2/log" >&2
-  fail "$1 cannot be had; install it: sudo apt-get update && sudo apt-get install -y ${*:3}"
+  fail "cannot get $1; install it with: sudo apt-get update && sudo apt-get install -y ${*:3}"
 }
 
 # What apt-get would install for packages, with all that is missing below them.
@@ -180,7 +180,7 @@ require_backup_tools() {
   [ -n "$missing" ] || return 0
   # Installed packages are not unpacked, so only a missing program shows that the download worked.
   unpack "pgBackRest with Barman" "$1" "usr/bin/$missing" pgbackrest barman barman-cli
-  mkdir -p "$1/bin" || fail "cannot make $1/bin"
+  mkdir -p "$1/bin" || fail "cannot create $1/bin"
   for program in pgbackrest barman barman-wal-archive barman-wal-restore rsync; do
     [ -e "$1/usr/bin/$program" ] || continue
     printf '#!/bin/sh\nexport LD_LIBRARY_PATH=%s PYTHONPATH=%s\nexec %s "$@"\n' \
@@ -204,6 +204,24 @@ require_browser() {
   # Its sandbox is a program of its own, for machines that give ordinary users no namespaces.
   require_package "a browser for the tests of the console" chromium chromium-sandbox
 }
+
+MKDOCS_MISSING='MkDocs 1.6 with the Material theme is missing; install mkdocs and mkdocs-material, or micromamba'
+
+# Anchor validation needs MkDocs 1.6. The help text lists the installed themes.
+has_mkdocs() {
+  [[ $(mkdocs --version 2>/dev/null) =~ version\ 1\.([6-9]|[1-9][0-9]) && $(mkdocs build --help) == *material* ]]
+}
+
+# Puts MkDocs into PATH. If it is missing, it is installed into DIR from conda-forge, because Debian 12 has only version 1.4.
+require_mkdocs() {
+  has_mkdocs && return
+  command -v micromamba >/dev/null || fail "$MKDOCS_MISSING"
+  patiently install_mkdocs "$1" >&2 || fail "micromamba could not install MkDocs from conda-forge; its output is above"
+  export PATH=$1/bin:$PATH
+}
+
+# micromamba refuses a directory that a failed attempt left behind.
+install_mkdocs() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forge mkdocs=1.6 mkdocs-material=9; }
 
 # PostgreSQL refuses to run as root: RUN_AS becomes the command prefix that drops to user postgres (empty for others).
 # Supplementary groups are reset to that user's, the environment is kept.
