@@ -89,7 +89,7 @@ public static class AgentSettings
         var host = node.SharesPort ? node.RestApi.Listen.Host : raft.BindAddress.Host;
         if ((node.SharesPort && host is "*" or "" ? EveryAddress : BindAddress(host)) is not { } bind)
         {
-            return (null, new("raft.bind_addr", $"{raft.BindAddress.Host} cannot be resolved to an address of this machine",
+            return (null, new("raft.bind_addr", $"{raft.BindAddress.Host} cannot be resolved to an address of this machine; correct the host name, or use an IP address",
                 ConfigurationProblemKind.OutOfRange, 0, node.Source));
         }
 

@@ -58,7 +58,7 @@ public static class CipherList
             {
                 if (Of(word) is not { } suites)
                 {
-                    return ([], $"'{written}' is no cipher suite of TLS 1.2 that can be used here; an example is ECDHE-RSA-AES256-GCM-SHA384");
+                    return ([], $"'{written}' is not a supported TLS 1.2 cipher suite; use OpenSSL names such as ECDHE-RSA-AES256-GCM-SHA384");
                 }
 
                 chosen.AddRange(suites.Except(chosen).Except(forbidden));
@@ -66,7 +66,7 @@ public static class CipherList
         }
 
         return chosen.Count == 0 && !text.Contains("TLS_", StringComparison.Ordinal)
-            ? ([], "leaves no cipher suite of TLS 1.2")
+            ? ([], "excludes every TLS 1.2 cipher suite; allow at least one suite, or remove the key")
             : ([.. Tls13, .. chosen.Select(name => Known.First(known => known.Name == name).Suite)], null);
     }
 

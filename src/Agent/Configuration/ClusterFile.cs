@@ -28,7 +28,7 @@ internal static class ClusterFile
         if (name is null)
         {
             problems.Add(
-                new(NodesKey, $"describes several nodes; say which one this is with --name (one of {names})", ConfigurationProblemKind.Missing, nodes.Line,
+                new(NodesKey, $"describes several nodes; select this node with --name (one of {names})", ConfigurationProblemKind.Missing, nodes.Line,
                     nodes.Source));
             return null;
         }

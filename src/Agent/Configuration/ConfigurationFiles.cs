@@ -26,7 +26,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problems.Add(new("", "cannot be read: " + e.Message, ConfigurationProblemKind.Syntax, 0, path));
+            problems.Add(new("", "cannot be read: " + FileFailure.Reason(e), ConfigurationProblemKind.Syntax, 0, path));
             return null;
         }
 
@@ -84,7 +84,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + e.Message;
+            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + FileFailure.Reason(e);
             problems.Add(new("", message, ConfigurationProblemKind.Missing, 0, path));
             return null;
         }

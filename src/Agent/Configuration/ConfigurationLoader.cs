@@ -42,6 +42,8 @@ public sealed record ConfigurationResult(
 /// </summary>
 public static class ConfigurationLoader
 {
+    private const string EnvironmentSource = "environment";
+
     /// <summary>Loads a configuration.</summary>
     public static ConfigurationResult Load(ConfigurationRequest request)
     {
@@ -51,6 +53,14 @@ public static class ConfigurationLoader
         if (document is null || problems.Count > 0)
         {
             return new(null, ConfigurationProblem.Bounded(problems), notices);
+        }
+
+        // A few variables, such as passwords, are meant to complete a file. The missing file is then the only mistake.
+        if (request is { Path: null, Overrides: [] } && source == EnvironmentSource && document["scope"] is null && document["raft"] is null)
+        {
+            string message = "No configuration file was given. Use 'patroni-raft run FILE' or 'patroni-raft witness FILE' "
+                + "to start a node, and -c FILE with other commands.";
+            return new(null, [new("", message, ConfigurationProblemKind.Missing)], notices);
         }
 
         var schema = request.Witness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;
@@ -97,7 +107,7 @@ public static class ConfigurationLoader
         }
         else
         {
-            source = "environment";
+            source = EnvironmentSource;
             document = SettingMap.Empty;
         }
 

@@ -65,5 +65,5 @@ public static class ConfigurationText
         $"has bytes that are not valid {encoding}; convert it to UTF-8", ConfigurationProblemKind.Syntax, line, source);
 
     private static ConfigurationProblem TooLarge(string source) =>
-        new("", "is larger than 4 MiB; this is not a configuration file", ConfigurationProblemKind.Syntax, 0, source);
+        new("", "is larger than 4 MiB, the limit for a configuration; check that this is the right file", ConfigurationProblemKind.Syntax, 0, source);
 }

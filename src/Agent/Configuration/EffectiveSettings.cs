@@ -31,7 +31,7 @@ public static class EffectiveSettings
                 var origin = written is null ? SettingOrigin.Default : SettingOrigin.Dynamic;
                 result.Add(Fitted(setting.Key, dynamic) is { } fitted
                     ? new(setting.Key, SettingHints.Seconds(fitted.InForceMs), origin,
-                        $"{(fitted.InForceMs > fitted.WrittenMs ? "raised to what can be kept" : "fitted to ttl")}, written "
+                        $"{(fitted.InForceMs > fitted.WrittenMs ? "raised to the minimum" : "fitted to ttl")}, written "
                             + $"{SettingHints.Seconds(fitted.WrittenMs)}")
                     : new(setting.Key, written is null ? setting.Default : Show(written), origin));
             }

@@ -43,7 +43,7 @@ public static partial class EnvironmentVariables
                 else if (parts.Length == 2 && LocalConfigurationSchema.ForeignStores.Contains(parts[0]))
                 {
                     notices.Add(
-                        $"environment variable {name} has no effect: there is no external store here, the nodes keep the cluster's state themselves "
+                        $"environment variable {name} has no effect: Patroni.Raft uses no external DCS; configure the Raft group instead "
                             + $"(PATRONI_RAFT_*)");
                 }
                 else if (!name.Any(char.IsAsciiLetterLower) && Advice(name) is { } advice)

@@ -10,7 +10,7 @@ internal static class ForeignSections
         foreach (var entry in document.Entries)
         {
             var message = LocalConfigurationSchema.ForeignStores.Contains(entry.Key, StringComparer.Ordinal)
-                ? "there is no external store here: replace this section by 'raft' (self_addr, partner_addrs, data_dir, password)"
+                ? "Patroni.Raft uses no external DCS: replace this section with 'raft' (self_addr, partner_addrs, data_dir, password)"
                 : entry.Key == "citus" ? "Citus is not supported: remove this section" : null;
             if (message is not null)
             {
@@ -44,7 +44,7 @@ internal static class LocalNotices
             }
             else if (PostgresqlSchema.IsKeptWal(name))
             {
-                notices.Add($"postgresql.parameters.{entry.Key} holds on this node as long as the dynamic configuration has none");
+                notices.Add($"postgresql.parameters.{entry.Key} applies to this node only while the dynamic configuration sets neither wal_keep_size nor wal_keep_segments");
             }
             else if (PostgresqlSchema.ControlledParameters.Any(p => p.Key == name))
             {

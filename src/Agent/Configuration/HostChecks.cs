@@ -28,7 +28,7 @@ public static class HostChecks
         if (node.Log.Directory is { } logs && node.Postgresql is { DataDirectory: var data } && IsWithin(logs, data)
             && !DataDirectory.HasCluster(data))
         {
-            Add(node, problems, "log.dir", $"{logs} lies within postgresql.data_dir, which must be empty for the first start: choose a directory beside {data}");
+            Add(node, problems, "log.dir", $"{logs} is inside postgresql.data_dir, which must be empty for the first start: choose a directory outside {data}");
         }
 
         foreach (var (path, file) in files)
@@ -63,7 +63,7 @@ public static class HostChecks
         if (!node.Vip.Addresses.IsEmpty && !HostNetwork.HasRights)
         {
             Add(node, problems, "vip.addresses",
-                "cannot be held: the agent needs CAP_NET_ADMIN and CAP_NET_RAW; packaging/vip.conf gives them to the systemd unit (docs/vip.md)");
+                "cannot be assigned: the agent needs CAP_NET_ADMIN and CAP_NET_RAW; packaging/vip.conf grants both to the systemd unit (see docs/connecting.md)");
         }
 
         // Without their logs the first members would form a new group below the mount point.
@@ -161,7 +161,13 @@ public static class HostChecks
         }
         catch (SocketException e)
         {
-            return e.SocketErrorCode == SocketError.AddressAlreadyInUse ? "another process uses that port" : e.Message;
+            return e.SocketErrorCode switch
+            {
+                SocketError.AddressAlreadyInUse => "another process uses that port",
+                SocketError.AddressNotAvailable => "this machine does not have that address; correct the address",
+                SocketError.AccessDenied => "Permission denied; use a port above 1023",
+                _ => e.Message, // The operating system's own text.
+            };
         }
     }
 
@@ -204,7 +210,7 @@ public static class HostChecks
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return "cannot be read: " + e.Message;
+            return "cannot be read: " + FileFailure.Reason(e);
         }
     }
 

@@ -11,6 +11,7 @@ internal ref struct JsonDocumentReader
     private readonly ReadOnlySpan<byte> bytes;
     private readonly string source;
     private Utf8JsonReader reader;
+    private string? duplicateKey;
     private long counted;
     private int line = 1;
 
@@ -29,7 +30,7 @@ internal ref struct JsonDocumentReader
         {
             if (LineOfExcess(reader) is { } excess)
             {
-                problems.Add(new("", $"has more than {ConfigurationFiles.MaxValues} values; this is not a configuration",
+                problems.Add(new("", $"is too large: more than {ConfigurationFiles.MaxValues} values; check that this is the right file",
                     ConfigurationProblemKind.OutOfRange, excess, source));
                 return null;
             }
@@ -44,10 +45,15 @@ internal ref struct JsonDocumentReader
 
             problems.Add(new("", $"must be an object of settings, not {value.Describe()}", ConfigurationProblemKind.WrongType, value.Line, source));
         }
+        catch (JsonException) when (reader.duplicateKey is { } key)
+        {
+            problems.Add(new("", $"the key '{key}' appears twice in one object; remove one of the two",
+                ConfigurationProblemKind.Syntax, reader.line, source));
+        }
         catch (JsonException e)
         {
-            var message = e.Message.Split(" LineNumber:")[0].TrimEnd('.');
-            problems.Add(new("", "is not valid JSON: " + message, ConfigurationProblemKind.Syntax, (int)(e.LineNumber ?? 0) + 1, source));
+            var (message, at) = JsonMistakes.Explain(reader.bytes, (int)(e.LineNumber ?? 0) + 1);
+            problems.Add(new("", message, ConfigurationProblemKind.Syntax, at, source));
         }
         catch (InvalidOperationException)
         {
@@ -107,7 +113,8 @@ internal ref struct JsonDocumentReader
             var keyLine = Line();
             if (!names.Add(key))
             {
-                throw new JsonException($"the key '{key}' stands twice in one object", null, keyLine - 1, null);
+                duplicateKey = key;
+                throw new JsonException();
             }
 
             reader.Read();

@@ -64,10 +64,10 @@ internal static partial class LocalConfigurationRules
         foreach (var type in (SettingReader.Texts(hook["events"]) ?? []).Where(static type => !EventHookSettings.KnownTypes.Contains(type))
             .Take(ConfigurationProblem.MaxReported + 1))
         {
-            Conflict(problems, "on_event.events", hook["events"], $"'{type}' is no type of event; "
+            Conflict(problems, "on_event.events", hook["events"], $"'{type}' is not an event type; "
                 + (SettingHints.Nearest(type, EventHookSettings.KnownTypes) is { } near
                     ? $"did you mean '{near}'?"
-                    : $"there are {string.Join(", ", EventHookSettings.KnownTypes)}"), ConfigurationProblemKind.OutOfRange);
+                    : $"the types are {string.Join(", ", EventHookSettings.KnownTypes)}"), ConfigurationProblemKind.OutOfRange);
         }
     }
 
@@ -83,7 +83,7 @@ internal static partial class LocalConfigurationRules
         if (pause >= resume)
         {
             Conflict(problems, "pooler.resume_timeout", pooler["resume_timeout"] ?? pooler["pause_timeout"],
-                $"{SettingHints.Seconds(resume)} s must be more than the {SettingHints.Seconds(pause)} s of pause_timeout, or clients go on before the "
+                $"{SettingHints.Seconds(resume)} s must be more than the {SettingHints.Seconds(pause)} s of pause_timeout, or PgBouncer would resume clients before the "
                     + $"primary has stopped");
         }
     }
@@ -104,14 +104,14 @@ internal static partial class LocalConfigurationRules
         {
             if (SettingReader.Text(d[key]) is { } text && (text.Trim() != text || text.Length is 0 or > 200 || text.Any(char.IsControl) || text.Contains('/')))
             {
-                Conflict(problems, key, d[key], "must be 1 to 200 characters without '/', control characters and blanks at its ends",
+                Conflict(problems, key, d[key], "must be 1 to 200 characters without '/', control characters, or leading or trailing spaces",
                     ConfigurationProblemKind.OutOfRange);
             }
         }
 
         if (SettingReader.Text(d["name"]) == ReservedName)
         {
-            Conflict(problems, "name", d["name"], $"'{ReservedName}' is reserved", ConfigurationProblemKind.OutOfRange);
+            Conflict(problems, "name", d["name"], $"'{ReservedName}' is reserved; choose another name", ConfigurationProblemKind.OutOfRange);
         }
     }
 
@@ -124,14 +124,14 @@ internal static partial class LocalConfigurationRules
             if (NodeConfigurationReader.FilePath(d.Section(section), key, baseDirectory) is { } own && HostChecks.IsWithin(own, data))
             {
                 Conflict(problems, $"{section}.{key}", d.Section(section)[key],
-                    $"{own} lies within postgresql.data_dir, which is PostgreSQL's alone and is emptied for a clone: choose a directory beside {data}");
+                    $"{own} is inside postgresql.data_dir, which a re-clone empties: choose a directory outside {data}");
             }
         }
 
         // Patroni takes that, and with data it works until they are cloned anew.
         if (NodeConfigurationReader.FilePath(d.Section("log"), "dir", baseDirectory) is { } logs && HostChecks.IsWithin(logs, data))
         {
-            notices.Add($"log.dir {logs} lies within postgresql.data_dir, and is lost with every clone: choose a directory beside {data}");
+            notices.Add($"log.dir {logs} is inside postgresql.data_dir, so a re-clone deletes the agent log: choose a directory outside {data}");
         }
     }
 
@@ -150,7 +150,7 @@ internal static partial class LocalConfigurationRules
         {
             if (!Uri.TryCreate(text, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https"))
             {
-                Conflict(problems, "raft.join", raft["join"], $"'{text}' must be the API address of a running node, http://host:8008",
+                Conflict(problems, "raft.join", raft["join"], $"'{text}' must be the API address of a running node, such as http://host:8008",
                     ConfigurationProblemKind.WrongType);
             }
         }
@@ -158,12 +158,12 @@ internal static partial class LocalConfigurationRules
         if (join.Count > 0 && (SettingReader.Texts(raft["partner_addrs"]) ?? []).Count > 0)
         {
             Conflict(problems, "raft.join", raft["join"],
-                "cannot go with raft.partner_addrs: the first members name each other as partners, later nodes only join");
+                "cannot be combined with raft.partner_addrs: use partner_addrs for the initial members, and join for nodes added later");
         }
 
         if (NodeConfigurationReader.Address(raft, "self_addr") is { IsWildcard: true } self)
         {
-            Conflict(problems, "raft.self_addr", raft["self_addr"], $"{self} is no address that others can reach; listen on it with raft.bind_addr",
+            Conflict(problems, "raft.self_addr", raft["self_addr"], $"{self} is a wildcard address; set an address that other nodes can reach, and move the wildcard to raft.bind_addr",
                 ConfigurationProblemKind.OutOfRange);
         }
     }
@@ -176,7 +176,7 @@ internal static partial class LocalConfigurationRules
         {
             if (raft["tls"] is SettingMap && SettingReader.Text(raft["password"]) is { Length: > 0 })
             {
-                Conflict(problems, "raft.tls", raft["tls"], "cannot go with raft.password: choose one of them");
+                Conflict(problems, "raft.tls", raft["tls"], "cannot be combined with raft.password: choose one of them");
             }
 
             return;
@@ -199,8 +199,8 @@ internal static partial class LocalConfigurationRules
                 && host.Split(',').Any(h => new HostPort(h, port ?? 0).IsWildcard))
             {
                 Conflict(problems, $"{section}.{key}", map[key] ?? map[listen], map[key] is null
-                    ? $"is missing: {section}.{listen} {host} is no address that others can reach"
-                    : $"{host} is no address that others can reach", map[key] is null ? ConfigurationProblemKind.Missing : ConfigurationProblemKind.OutOfRange);
+                    ? $"is required because {section}.{listen} has a wildcard address ({host}); set an address that other nodes can reach"
+                    : $"{host} is a wildcard address; set an address that other nodes can reach", map[key] is null ? ConfigurationProblemKind.Missing : ConfigurationProblemKind.OutOfRange);
             }
         }
 
@@ -208,13 +208,13 @@ internal static partial class LocalConfigurationRules
         if (!witness && SettingReader.Text(postgres["listen"])?.Trim() is [':', not ':', ..])
         {
             Conflict(problems, "postgresql.listen", postgres["listen"],
-                "names no address, and PostgreSQL would listen on its unix socket only: write '*' before the port for every address",
+                "has no host, so PostgreSQL would listen on its unix socket only: write '*' before the port to listen on all addresses",
                 ConfigurationProblemKind.OutOfRange);
         }
 
         if (NodeConfigurationReader.Address(postgres, "proxy_address") is { IsWildcard: true } proxy)
         {
-            Conflict(problems, "postgresql.proxy_address", postgres["proxy_address"], $"{proxy} is no address that others can reach",
+            Conflict(problems, "postgresql.proxy_address", postgres["proxy_address"], $"{proxy} is a wildcard address; set an address that clients can reach",
                 ConfigurationProblemKind.OutOfRange);
         }
 
@@ -247,7 +247,7 @@ internal static partial class LocalConfigurationRules
         }
 
         return !string.Equals(SettingReader.Text(raft["transport"]), "http", StringComparison.OrdinalIgnoreCase)
-            ? "; only with raft.transport: http they may share one"
+            ? "; choose another port, or set raft.transport: http to share the port"
             : raft["tls"] is not SettingMap && SettingReader.Text(raft["password"]) is not { Length: > 0 }
                 ? "; to share it, set raft.password or raft.tls on all nodes"
             : null;
@@ -284,7 +284,7 @@ internal static partial class LocalConfigurationRules
         var bootstrap = d.Section("bootstrap");
         if (SettingReader.Text(bootstrap["method"]) is { } method && method != "initdb" && bootstrap[method] is not SettingMap)
         {
-            Conflict(problems, "bootstrap.method", bootstrap["method"], $"names '{method}', and there is no section bootstrap.{method} with a command",
+            Conflict(problems, "bootstrap.method", bootstrap["method"], $"names '{method}', but there is no section bootstrap.{method} with a command",
                 ConfigurationProblemKind.Missing);
         }
 
@@ -294,7 +294,7 @@ internal static partial class LocalConfigurationRules
             if (name != "basebackup" && postgres[name] is null && d.Find("bootstrap.dcs.postgresql." + name) is null)
             {
                 Conflict(problems, "postgresql.create_replica_methods", postgres["create_replica_methods"],
-                    $"names '{name}', and there is no section postgresql.{name} with a command", ConfigurationProblemKind.Missing);
+                    $"names '{name}', but there is no section postgresql.{name} with a command", ConfigurationProblemKind.Missing);
             }
         }
     }
@@ -307,7 +307,7 @@ internal static partial class LocalConfigurationRules
         {
             if (SettingReader.Text(item) is not { } text || OptionText().IsMatch(text)) continue;
             Conflict(problems, path, item, text.StartsWith('-') ? $"'{text}': write options without the dashes" : text.Contains(": ", StringComparison.Ordinal)
-                ? $"'{text}' is one text, and no option with its value: leave out the quotes around both" : $"'{text}' is not an option ('name' or 'name: value')");
+                ? $"'{text}' is read as one string, not as an option and its value: remove the surrounding quotes" : $"'{text}' is not an option ('name' or 'name: value')");
         }
     }
 

@@ -52,7 +52,7 @@ public sealed partial class LogLineFormat
 
         var unknown = parts.Value.FirstOrDefault(part => part.Field is { } field && !LogRecord.HasField(field));
         return unknown.Field is { } name
-            ? (null, "format", $"'{name}' is no field of a log line; usual are asctime, levelname, name, message, and here node and source")
+            ? (null, "format", $"'{name}' is not a log field; common fields are asctime, levelname, name, message, node and source")
             : (new(parts.Value, times), "format", null);
     }
 

@@ -29,12 +29,12 @@ internal static class LogSectionReader
         {
             if (SettingReader.Text(entry.Value) is not { } level || LogLevels.Parse(level) is null)
             {
-                problems.Add(new("log.loggers." + entry.Key, "must be one of DEBUG, INFO, WARNING, ERROR, CRITICAL, or a number of Python's logging",
+                problems.Add(new("log.loggers." + entry.Key, "must be one of DEBUG, INFO, WARNING, ERROR, CRITICAL, or a numeric Python log level",
                     ConfigurationProblemKind.OutOfRange, entry.KeyLine, entry.Value.Source));
             }
             else if (LogLevels.Meant(entry.Key).IsEmpty)
             {
-                notices.Add($"log.loggers.{entry.Key} has no effect: no part of this program logs under that name");
+                notices.Add($"log.loggers.{entry.Key} has no effect: the agent has no logger with that name");
             }
         }
 

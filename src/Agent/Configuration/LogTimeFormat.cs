@@ -33,7 +33,7 @@ public sealed class LogTimeFormat
 
             if (++i == pattern.Length || !Letters.Contains(pattern[i]) || pattern[i] is 'u' or 'G')
             {
-                return (null, $"'%{(i < pattern.Length ? pattern[i] : "")}' is no part of a time; usual are %Y-%m-%d %H:%M:%S %z");
+                return (null, $"'%{(i < pattern.Length ? pattern[i] : "")}' is not a supported strftime code; a common format is %Y-%m-%d %H:%M:%S %z");
             }
         }
 

@@ -44,7 +44,14 @@ public static class NodeRequestTls
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
-            throw new IOException($"the certificate {reading} of the ctl section cannot be read: {e.Message}", e);
+            string reason = e switch
+            {
+                FileNotFoundException { FileName: { } missing } => $"{missing} does not exist",
+                IOException or UnauthorizedAccessException => $"{FileFailure.Reason(e)}; check ctl.certfile, ctl.keyfile and ctl.cacert",
+                _ when reading != ctl.CertFile => "the file does not contain valid PEM certificates; check ctl.cacert",
+                _ => "the files are not a PEM certificate and its key; check ctl.certfile, ctl.keyfile and ctl.keyfile_password",
+            };
+            throw new IOException($"the certificate {reading} of the ctl section cannot be read: {reason}", e);
         }
         return options;
     }

@@ -37,8 +37,8 @@ public static class SecurityWarnings
         OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
             + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
         WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
-            + "make one with 'patroni-raft raft password' (see 'Security warnings' in docs/configuration.md)",
-        _ => "see the log of the member",
+            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/security.md)",
+        _ => "see the agent log of the member",
     };
 
     /// <summary>The warnings of a node as lines for its log or a terminal.</summary>
@@ -47,7 +47,7 @@ public static class SecurityWarnings
     /// <summary>Refuses a sample's password for a new group. A member, and a node that joins, must use what the group has.</summary>
     public static IReadOnlyList<ConfigurationProblem> OfNewGroup(NodeConfiguration node) =>
         node.Raft is { Password: { } password, Join.IsEmpty: true } && IsSample(password) && HostChecks.IsFirstStart(node)
-            ? [node.ProblemAt("raft.password", "comes from a sample, and a new group does not form with it: "
+            ? [node.ProblemAt("raft.password", "comes from a sample and cannot be used for a new cluster: "
                 + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange)]
             : [];
 

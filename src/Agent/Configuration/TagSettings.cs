@@ -66,7 +66,7 @@ public sealed record TagSettings
         {
             if (SettingReader.Boolean(tags[flag]) is { } no && SettingReader.Integer(tags[priority]) is { } number && no == number > 0)
             {
-                yield return $"tags.{flag} ({(no ? "true" : "false")}) and tags.{priority} ({number}) contradict each other; {flag} counts";
+                yield return $"tags.{flag} ({(no ? "true" : "false")}) and tags.{priority} ({number}) contradict each other; {flag} takes precedence";
             }
         }
     }

@@ -37,15 +37,15 @@ public static class TimingCheck
     /// <param name="node">The node.</param>
     /// <param name="state">The replicated state.</param>
     public static string? Trouble(NodeConfiguration node, ClusterState state) =>
-        state.Config.Version != 0 && WhyTooShort(node, state.Settings) is { } reason ? $"{reason}: set a longer ttl" : null;
+        state.Config.Version != 0 ? WhyTooShort(node, state.Settings) : null;
 
     private static string? WhyTooShort(NodeConfiguration node, DynamicConfiguration dynamic)
     {
         long upperMs = (long)node.Raft.ElectionTimeoutUpper.TotalMilliseconds;
         return LeaseTimings.Fit(dynamic.TtlMs, dynamic.LoopWaitMs, dynamic.RetryTimeoutMs, upperMs) is not null
             ? null
-            : $"within {SettingHints.Seconds(dynamic.TtlMs)} s a primary would lose its lease whenever the Raft group elects a leader, which takes up to "
-                + $"twice {SettingHints.Seconds(upperMs)} s (raft.election_timeout of {node.Name})";
+            : $"a ttl of {SettingHints.Seconds(dynamic.TtlMs)} s is too short: the primary could lose its lease during a Raft election, which takes up to "
+                + $"twice {SettingHints.Seconds(upperMs)} s (raft.election_timeout of {node.Name}); set a longer ttl";
     }
 
     /// <summary>Whether the node has been started before; what cannot be seen is not judged.</summary>

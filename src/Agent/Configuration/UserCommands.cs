@@ -44,7 +44,7 @@ public static class UserCommands
     public static string? WhyRefused(NodeConfiguration node, string configJson, DynamicConfiguration before) =>
         node.Postgresql is not null && MayLead(node) && DynamicConfiguration.Parse(configJson).Configuration is { } after
         && Of(after) is { } command && command != Of(before) && Executable.WhyNotStarted(command) is { } reason
-            ? $"{PrePromote}: {reason}; {node.Name} could not be promoted: put it on every node first. The configuration is left as it is"
+            ? $"{PrePromote}: {reason}; this would prevent a promotion of {node.Name}: install the command on every node first. The configuration is left as it is"
             : null;
 
     /// <summary>The commands of a file that cannot be started, apart from <c>pre_promote</c>, and the password file: one sentence each.</summary>
@@ -68,7 +68,7 @@ public static class UserCommands
 
     private static IEnumerable<string> WithoutPassFile(PostgresSettings settings) =>
         settings.Replication.Password is not null && DirectoryAccess.WhyNotWritten(Path.GetDirectoryName(settings.PgPass) ?? "/") is { } reason
-            ? [$"postgresql.pgpass cannot be written, and this node cannot follow another: {reason}"]
+            ? [$"postgresql.pgpass cannot be written, so this node cannot run as a replica: {reason}"]
             : [];
 
     private static IEnumerable<string> Missing(IEnumerable<(string Path, string? Command)> commands) =>
@@ -114,6 +114,6 @@ public static class UserCommands
     private static ConfigurationProblem Problem(NodeConfiguration node, string reason)
     {
         string path = node.Document.Find(PrePromote) is null ? "bootstrap.dcs." + PrePromote : PrePromote;
-        return node.ProblemAt(path, $"{reason}; without it this node cannot be promoted", ConfigurationProblemKind.OutOfRange);
+        return node.ProblemAt(path, $"{reason}; without the command this node cannot be promoted", ConfigurationProblemKind.OutOfRange);
     }
 }

@@ -20,7 +20,7 @@ internal static class VipSettings
         {
             if (VirtualAddress.Parse(text) is not { } address)
             {
-                Refuse($"'{text}' must be an address with the length of its subnet, 10.0.0.100/24 or 2001:db8::100/64", ConfigurationProblemKind.WrongType);
+                Refuse($"'{text}' must be an address with a prefix length, such as 10.0.0.100/24 or 2001:db8::100/64", ConfigurationProblemKind.WrongType);
                 continue;
             }
             string host = address.Address.ToString();
@@ -28,13 +28,13 @@ internal static class VipSettings
             foreach (string path in (ReadOnlySpan<string>)["postgresql.connect_address", "postgresql.listen", "restapi.connect_address", "restapi.listen",
                 "raft.self_addr", "raft.bind_addr"])
                 if (Endpoint.TryParse(SettingReader.Text(document.Find(path)), out string own, out _) && own == host)
-                    Refuse($"{host} is this node's own address ({path}): take one that no host has", ConfigurationProblemKind.Conflict);
+                    Refuse($"{host} is this node's own address ({path}): choose an unused address", ConfigurationProblemKind.Conflict);
             if (!Answers(document, address))
                 notices.Add(
-                    $"vip.addresses: PostgreSQL listens on {SettingReader.Text(document.Find("postgresql.listen"))} and does not answer at {host}; write "
-                        + $"postgresql.listen: '*:5432', unless something else answers there");
+                    $"vip.addresses: PostgreSQL listens on {SettingReader.Text(document.Find("postgresql.listen"))} and does not accept connections on {host}; set "
+                        + $"postgresql.listen: '*:5432', unless a pooler or proxy listens on that address");
         }
-        if (section["addresses"] is not null && TextsOf(section).Length == 0) Refuse("names no address", ConfigurationProblemKind.Missing);
+        if (section["addresses"] is not null && TextsOf(section).Length == 0) Refuse("is empty; add an address, or remove the vip section", ConfigurationProblemKind.Missing);
     }
 
     private static bool Answers(SettingMap document, VirtualAddress address) =>

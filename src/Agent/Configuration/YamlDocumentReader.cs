@@ -30,7 +30,7 @@ internal static partial class YamlDocumentReader
             var documents = stream.Documents.Where(static one => one.RootNode is not YamlScalarNode { Value: null or "" }).ToList();
             if (documents.Count > 1)
             {
-                problems.Add(new("", "holds more than one YAML document", ConfigurationProblemKind.Syntax,
+                problems.Add(new("", "contains more than one YAML document; remove the '---' line between the documents", ConfigurationProblemKind.Syntax,
                     Line(documents[1].RootNode), source));
                 return null;
             }
@@ -44,15 +44,19 @@ internal static partial class YamlDocumentReader
             problems.Add(new("", root is SettingNull ? "is empty" : $"must be a map of settings, not {root.Describe()}",
                 ConfigurationProblemKind.WrongType, root.Line, source));
         }
+        catch (YamlContentException e)
+        {
+            problems.Add(new("", e.Message, ConfigurationProblemKind.Syntax, (int)e.Start.Line, source));
+        }
         // Where a bracket is open at the end, the parser has only an invalid operation to tell of.
-        catch (Exception e) when (e is YamlException or InvalidOperationException)
+        catch (Exception e) when (e is YamlException or InvalidOperationException or ArgumentException)
         {
             var line = e is YamlException yaml ? (int)yaml.Start.Line : 0;
-            // What is refused here, a limit, says all there is to say itself.
+            // The base type reports a duplicate key, and the value on that line is not at fault.
             var mistake = e.GetType() == typeof(YamlException) || text.Length > LongestExplained ? null
                 : YamlMistakes.Explain(text, e.Message, line, (int)(parser.Current?.End.Line ?? 0), source);
             problems.Add(
-                mistake ?? new("", "is not valid YAML: " + e.Message.TrimEnd('.').ReplaceLineEndings(" "), ConfigurationProblemKind.Syntax, line, source));
+                mistake ?? new("", "is not valid YAML: " + YamlMistakes.Translate(e), ConfigurationProblemKind.Syntax, line, source));
         }
 
         return null;
@@ -80,7 +84,7 @@ internal static partial class YamlDocumentReader
                 YamlMappingNode map => ConvertMap(map, depth),
                 YamlSequenceNode list => new SettingList([.. list.Children.Select(c => Convert(c, depth + 1))], Line(node), source),
                 YamlScalarNode scalar => ConvertScalar(scalar, source) with { PrecedesHash = scalar.Style == ScalarStyle.Plain && PrecedesHash(scalar.End) },
-                _ => throw new YamlException(node.Start, node.End, "unsupported YAML construct"),
+                _ => throw new YamlContentException(node.Start, node.End, "has an unsupported YAML construct; use maps, lists and single values"),
             };
         }
 
@@ -100,7 +104,7 @@ internal static partial class YamlDocumentReader
             {
                 if (key is not YamlScalarNode { Value: { } name } scalar)
                 {
-                    throw new YamlException(key.Start, key.End, "a key must be a single text");
+                    throw new YamlContentException(key.Start, key.End, "has a list or map as a key; put values such as {{name}} in quotes");
                 }
 
                 if (name == "<<" && scalar.Style == ScalarStyle.Plain)
@@ -125,7 +129,7 @@ internal static partial class YamlDocumentReader
         {
             SettingMap one => [one],
             SettingList list when list.Items.All(i => i is SettingMap) => list.Items.Cast<SettingMap>(),
-            _ => throw new YamlException(at.Start, at.End, "'<<' needs a map or a list of maps"),
+            _ => throw new YamlContentException(at.Start, at.End, "'<<' needs a map or a list of maps"),
         };
         var names = into.Entries.Select(static entry => entry.Key).ToHashSet(StringComparer.Ordinal);
         return into with { Entries = [.. into.Entries, .. maps.SelectMany(static map => map.Entries).Where(entry => names.Add(entry.Key))] };

@@ -48,13 +48,14 @@ internal static class YamlLimits
             isKey = !isKey && open.TryPeek(out var parent) && parent.Start is MappingStart;
             if (values > ConfigurationFiles.MaxValues) throw TooMany(next.Start, next.End);
             if (characters > ConfigurationText.MaxBytes)
-                throw new YamlException(next.Start, next.End, "aliases (*name) expand to more than 4 MiB; this is not a configuration");
+                throw new YamlContentException(next.Start, next.End, "is too large: aliases (*name) expand to more than 4 MiB; use fewer aliases");
         }
     }
 
-    public static YamlException TooDeep(Mark start, Mark end) => new(start, end, $"values are nested deeper than {MaxDepth} levels");
+    public static YamlContentException TooDeep(Mark start, Mark end) =>
+        new(start, end, $"values are nested deeper than {MaxDepth} levels; reduce the nesting");
 
-    public static YamlException TooMany(Mark start, Mark end) => new(start, end,
-        $"there are more than {ConfigurationFiles.MaxValues} values, each counted as often as an alias (*name) repeats it; "
-            + "this is not a configuration");
+    public static YamlContentException TooMany(Mark start, Mark end) => new(start, end,
+        $"is too large: more than {ConfigurationFiles.MaxValues} values, each counted as often as an alias (*name) repeats it; "
+            + "check that this is the right file");
 }

@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.StateMachine.Configuration;
+using YamlDotNet.Core;
 
 namespace Patroni.Raft.Agent.Configuration;
 
@@ -33,7 +34,7 @@ internal static partial class YamlMistakes
             if (lines[at - 1].AsSpan(0, Depth(lines[at - 1])).Contains('\t'))
             {
                 var key = Entries(lines[at - 1]).FirstOrDefault().Key ?? "";
-                return new(PathOf(lines, at, key), "is indented by a tab, which YAML does not allow: use blanks", ConfigurationProblemKind.Syntax, at, source);
+                return new(PathOf(lines, at, key), "is indented by a tab, which YAML does not allow: use spaces", ConfigurationProblemKind.Syntax, at, source);
             }
         }
 
@@ -50,7 +51,7 @@ internal static partial class YamlMistakes
         {
             if (CutBefore(lines[at - 1]) is { } cut)
             {
-                return new(PathOf(lines, at, cut), "has a # in its value, with which a comment begins in YAML: put it in quotes, '...'",
+                return new(PathOf(lines, at, cut), "has a # in its value, which starts a comment in YAML: put it in quotes, '...'",
                     ConfigurationProblemKind.Syntax, at, source);
             }
         }
@@ -58,6 +59,29 @@ internal static partial class YamlMistakes
         return Array.FindIndex(lines, static l => l.Contains(":\u00A0", StringComparison.Ordinal) || l.StartsWith('\u00A0')) is >= 0 and var pasted
             ? new("", "has a no-break space (U+00A0): replace it with an ordinary space", ConfigurationProblemKind.Syntax, pasted + 1, source)
             : null;
+    }
+
+    /// <summary>The parser's error in our words. The parser has no error codes, so unknown texts get general advice.</summary>
+    public static string Translate(Exception error)
+    {
+        const string Duplicate = "Duplicate key ";
+        bool Has(string fragment) => error.Message.Contains(fragment, StringComparison.OrdinalIgnoreCase);
+        return error switch
+        {
+            _ when error.Message.StartsWith(Duplicate, StringComparison.Ordinal) =>
+                $"the key '{error.Message[Duplicate.Length..].ReplaceLineEndings(" ")}' appears twice in one section; remove one of the two",
+            AnchorNotFoundException => "an alias (*name) has no anchor (&name); define the anchor, or put the value in quotes",
+            _ when Has("escape") || Has("hexadecimal") || Has("surrogate") =>
+                "a backslash in double quotes starts an invalid escape sequence; use single quotes",
+            _ when Has("comment") => "a comment is not allowed here; move the comment to its own line, or put the value in quotes",
+            _ when Has("quoted scalar") => "a quote is not closed; add the closing quote",
+            _ when error is InvalidOperationException || Has("flow ") || Has("node content") =>
+                "a list or map is incomplete; check for a missing value, comma or closing bracket",
+            _ when Has(" tab ") => "a line is indented by a tab; use spaces",
+            _ when Has("mapping") || Has("simple key") || Has("block ") =>
+                "expected 'key: value' or '- item'; check the indentation and the colons near this line",
+            _ => "unexpected text; check the indentation, and put values with special characters in quotes",
+        };
     }
 
     /// <summary>The key whose value has a # that takes a closing bracket with it; null when there is none.</summary>
@@ -74,10 +98,10 @@ internal static partial class YamlMistakes
         [] => null,
         ['{' or '[', ..] => value.Count(static c => c is '{' or '[') > value.Count(static c => c is '}' or ']')
             ? $"has a value that begins with {value[0]}, and the bracket is not closed: close it, or put the value in quotes, '{value[0]}...'" : null,
-        ['\'' or '"', ..] => Quoted().IsMatch(value) ? null : "has a quote that is not closed, or one within its quotes, which is written twice there: 'it''s'",
+        ['\'' or '"', ..] => Quoted().IsMatch(value) ? null : "has a quote that is not closed: close it, and double any quote inside single quotes, as in 'it''s'",
         [var first, ..] when Indicators.Contains(first) =>
-            $"has a value that begins with {first}, which means something else in YAML: put it in quotes, '{first}...'",
-        _ => value.Contains(": ", StringComparison.Ordinal) ? "has a value with a colon and a blank in it: put it in quotes, '...'" : null,
+            $"has a value that begins with {first}, which has a special meaning in YAML: put it in quotes, '{first}...'",
+        _ => value.Contains(": ", StringComparison.Ordinal) ? "has a value with a colon followed by a space: put it in quotes, '...'" : null,
     };
 
     /// <summary>Keys and values of a line, those in braces included; an item of a list has no key.</summary>

@@ -14,16 +14,16 @@ public static class PostgresqlSchema
     /// </summary>
     public static ImmutableArray<SettingSchema> ControlledParameters { get; } =
     [
-        Ranged("max_connections", SettingType.Integer, "Connections; equal on all nodes.", 25, 262_143, "100"),
-        Ranged("max_locks_per_transaction", SettingType.Integer, "Locks per transaction; equal on all nodes.", 32, int.MaxValue, "64"),
-        Ranged("max_worker_processes", SettingType.Integer, "Background workers; equal on all nodes.", 2, 262_143, "8"),
-        Ranged("max_prepared_transactions", SettingType.Integer, "Prepared transactions; equal on all nodes.", 0, 262_143, "0"),
-        Choice("wal_level", "WAL content; equal on all nodes.", ["hot_standby", "replica", "logical"], "replica"),
-        Of("track_commit_timestamp", SettingType.Boolean, "Commit times; equal on all nodes.", "off"),
-        Ranged("max_wal_senders", SettingType.Integer, "Replication connections.", 3, 262_143, "10"),
-        Ranged("max_replication_slots", SettingType.Integer, "Replication slots.", 4, 262_143, "10"),
-        Ranged("wal_keep_segments", SettingType.Integer, "WAL kept for standbys, PostgreSQL 12.", 1, int.MaxValue, "8"),
-        Ranged("wal_keep_size", SettingType.Text, "WAL kept for standbys, PostgreSQL 13 and later (at least 16MB).", null, null, "128MB"),
+        Ranged("max_connections", SettingType.Integer, "Maximum number of connections. Set only in the dynamic configuration.", 25, 262_143, "100"),
+        Ranged("max_locks_per_transaction", SettingType.Integer, "Locks per transaction. Set only in the dynamic configuration.", 32, int.MaxValue, "64"),
+        Ranged("max_worker_processes", SettingType.Integer, "Maximum number of background workers. Set only in the dynamic configuration.", 2, 262_143, "8"),
+        Ranged("max_prepared_transactions", SettingType.Integer, "Maximum number of prepared transactions. Set only in the dynamic configuration.", 0, 262_143, "0"),
+        Choice("wal_level", "Level of detail in the WAL. Set only in the dynamic configuration.", ["hot_standby", "replica", "logical"], "replica"),
+        Of("track_commit_timestamp", SettingType.Boolean, "Record commit times. Set only in the dynamic configuration.", "off"),
+        Ranged("max_wal_senders", SettingType.Integer, "Maximum number of replication connections. Set only in the dynamic configuration.", 3, 262_143, "10"),
+        Ranged("max_replication_slots", SettingType.Integer, "Maximum number of replication slots. Set only in the dynamic configuration.", 4, 262_143, "10"),
+        Ranged("wal_keep_segments", SettingType.Integer, "WAL segments kept for standbys. Converted to wal_keep_size.", 1, int.MaxValue, "8"),
+        Ranged("wal_keep_size", SettingType.Text, "WAL kept for standbys, at least 16MB.", null, null, "128MB"),
     ];
 
     /// <summary>Parameters that the agent itself sets; a user's value is never used, but for <see cref="TurnsOffHints"/>.</summary>
@@ -76,7 +76,7 @@ public static class PostgresqlSchema
         from role in Roles
         from entry in section.Section("parameters_" + role).Entries
         where IsOfEveryRole(entry.Key)
-        select $"postgresql.parameters_{role}.{entry.Key} is ignored: it is the same in every role, and belongs below 'postgresql.parameters'";
+        select $"postgresql.parameters_{role}.{entry.Key} is ignored: this parameter cannot depend on the role; move it to 'postgresql.parameters'";
 
     /// <summary>Words about recovery settings that the agent decides. Where a standby follows the newest timeline anyway, nothing is lost.</summary>
     /// <param name="section">A <c>postgresql</c> section.</param>
@@ -88,14 +88,14 @@ public static class PostgresqlSchema
 
     /// <summary>The section of one custom method named in <c>create_replica_methods</c>; further keys become its arguments.</summary>
     public static SettingSchema ReplicaMethod { get; } = UserMap("*",
-        "A replica creation method of the user's own; its further keys become arguments of the command.", known:
+        "A custom replica creation method. Other keys become arguments of the command.", known:
     [
         Of("command", SettingType.Text, "The command that creates the replica.", required: true),
-        Of("keep_data", SettingType.Boolean, "Do not empty the data directory before.", "false"),
-        Of("no_leader", SettingType.Boolean, "Works without a running leader.", "false"),
+        Of("keep_data", SettingType.Boolean, "Do not empty the data directory before running the command.", "false"),
+        Of("no_leader", SettingType.Boolean, "The method can be used without a running leader.", "false"),
         Of("no_master", SettingType.Boolean, "Older spelling of no_leader.", "false"),
         Of("no_params", SettingType.Boolean, "Call the command without the standard arguments.", "false"),
-        UserMap("recovery_conf", "Recovery settings that the method needs (restore_command ...); postgresql.recovery_conf wins."),
+        UserMap("recovery_conf", "Recovery settings for the method, such as restore_command. postgresql.recovery_conf overrides these settings."),
     ]);
 
     /// <summary>The section for a node's file and for the dynamic configuration; places tell the keys apart.</summary>
@@ -112,39 +112,39 @@ public static class PostgresqlSchema
         .. new[] { "sslmode", "sslkey", "sslcert", "sslrootcert", "sslcrl", "sslcrldir", "sslnegotiation", "gssencmode", "channel_binding" }
             .Select(
                 k => Of(k, SettingType.Text,
-                    $"libpq {k} of connections of this user.")),
+                    $"The libpq option {k} for this user's connections.")),
         Of("sslpassword", SettingType.Secret, "Password of sslkey."),
     ], Local, required: required);
 
     private static IEnumerable<SettingSchema> Connection() =>
     [
-        Of("name", SettingType.Text, "Older place of name; used when that is absent.", places: Local),
+        Of("name", SettingType.Text, "Older location of the top-level key name. Used if the top-level key is absent.", places: Local),
         Of("listen", SettingType.Listen,
-            "Addresses and port that PostgreSQL listens on, 'host[,host]:port'; '*' is every address, IPv6 stands in brackets, without a port it is 5432.", "",
+            "Listen addresses and port of PostgreSQL. '*' means all addresses. Put IPv6 addresses in brackets. The default port is 5432.", "",
             Local, required: true),
-        Of("connect_address", SettingType.HostOptionalPort, "host:port under which others reach this PostgreSQL; without a port that of listen.", "listen",
+        Of("connect_address", SettingType.HostOptionalPort, "Address of this PostgreSQL server for other nodes and clients. The default port comes from listen.", "listen",
             Local),
-        Of("proxy_address", SettingType.HostPort, "host:port of a pooler in front of it.", "", Local),
+        Of("proxy_address", SettingType.HostPort, "Address of a connection pooler in front of this server.", "", Local),
         Of("data_dir", SettingType.Text, "The data directory.", "", Local, required: true),
-        Of("state_dir", SettingType.Text, "Directory of the agent's own marks and logs about the instance; outside the data directory.", "data_dir + '.agent'",
+        Of("state_dir", SettingType.Text, "Directory for the agent's marker files and logs. Must be outside the data directory.", "data_dir + '.agent'",
             Local),
         Of("config_dir", SettingType.Text, "Directory of the configuration files.", "data_dir", Local),
         Of("config_base_name", SettingType.Text, "Name of postgresql.conf without '.conf'.", "postgresql", Local),
-        Of("bin_dir", SettingType.Text, "Directory of the PostgreSQL programs.", "PATH", Local),
-        SettingSchemas.Section("bin_name", "Other names of the PostgreSQL programs.",
+        Of("bin_dir", SettingType.Text, "Directory of the PostgreSQL binaries.", "PATH", Local),
+        SettingSchemas.Section("bin_name", "Custom names of the PostgreSQL binaries.",
             [.. new[] { "pg_ctl", "initdb", "pg_controldata", "pg_basebackup", "postgres", "pg_isready", "pg_rewind" }
                 .Select(b => Of(b, SettingType.Text, $"Name of {b}.", b))], Local),
         Of("pgpass", SettingType.Text, "Password file that the agent writes for replication.", "~/pgpass", Local),
         Of("use_unix_socket", SettingType.Boolean, "The agent connects over the unix socket.", "false"),
-        Of("use_unix_socket_repl", SettingType.Boolean, "The replication user connects to its own PostgreSQL over the unix socket.", "false"),
+        Of("use_unix_socket_repl", SettingType.Boolean, "The replication user connects to the local server over the unix socket.", "false"),
         Of("krbsrvname", SettingType.Text,
             "Kerberos service name of PostgreSQL, in place of 'postgres', for the agent, replication and every script (PGKRBSRVNAME).", "", Local),
         Of("database", SettingType.Text, "Database the agent connects to.", "postgres", Local),
         SettingSchemas.Section("authentication", "PostgreSQL users of the agent.",
         [
             Credentials("superuser", "Superuser, set at bootstrap and used by the agent.", true),
-            Credentials("replication", "User of the standbys.", true),
-            Credentials("rewind", "User of pg_rewind; the superuser when absent.", false),
+            Credentials("replication", "User for streaming replication.", true),
+            Credentials("rewind", "User for pg_rewind. The default is the superuser.", false),
         ], Local, required: true),
     ];
 
@@ -153,36 +153,36 @@ public static class PostgresqlSchema
         UserMap("parameters", "PostgreSQL parameters.", known: ControlledParameters),
         .. Roles.SelectMany(static role => new[]
         {
-            UserMap("parameters_" + role, $"Parameters over 'parameters' while the node is {role}."),
-            Of("pg_hba_" + role, SettingType.TextList, $"Lines instead of 'pg_hba' while the node is {role}."),
-            Of("pg_ident_" + role, SettingType.TextList, $"Lines instead of 'pg_ident' while the node is {role}."),
+            UserMap("parameters_" + role, $"Overrides individual 'parameters' while the node's role is {role}."),
+            Of("pg_hba_" + role, SettingType.TextList, $"Replaces 'pg_hba' while the node's role is {role}."),
+            Of("pg_ident_" + role, SettingType.TextList, $"Replaces 'pg_ident' while the node's role is {role}."),
         }),
         Of("pg_hba", SettingType.TextList, "Lines of pg_hba.conf."),
         Of("pg_ident", SettingType.TextList, "Lines of pg_ident.conf."),
         Of("custom_conf", SettingType.Text, "File to include instead of postgresql.base.conf.", "", Local),
-        UserMap("recovery_conf", "Further recovery settings (restore_command ...)."),
-        Ranged("pg_ctl_timeout", SettingType.Duration, "Longest start, stop or restart.", 0, LeaseTimings.MaxMs, "60"),
+        UserMap("recovery_conf", "Additional recovery settings, such as restore_command."),
+        Ranged("pg_ctl_timeout", SettingType.Duration, "Timeout for a start, stop or restart of PostgreSQL.", 0, LeaseTimings.MaxMs, "60"),
     ];
 
     private static IEnumerable<SettingSchema> Replication() =>
     [
-        Of("use_slots", SettingType.Boolean, "Replication slots for members; a local value is ignored.", "true"),
-        Of("use_pg_rewind", SettingType.Boolean, "Former primaries rejoin by pg_rewind.", "false"),
-        Of("rewind", SettingType.OptionList, "Further options of pg_rewind.") with { OfAgent = RewindOfAgent },
+        Of("use_slots", SettingType.Boolean, "Keep a replication slot for each member. Set only in the dynamic configuration.", "true"),
+        Of("use_pg_rewind", SettingType.Boolean, "Use pg_rewind to rejoin an old primary whose data has diverged.", "false"),
+        Of("rewind", SettingType.OptionList, "Additional options for pg_rewind.") with { OfAgent = RewindOfAgent },
         SettingSchemas.Section("discarded_wal", "Copies of the WAL that a rewind or an automatic re-clone discards, kept in state_dir.",
         [
             Ranged("max_size", SettingType.Bytes, "Size of all copies together; 0 disables the copy, but commits are still counted.", 0, null, "1GB", Local),
             Ranged("max_age", SettingType.Duration, "How long a copy is kept.", 60_000, 3650 * 86_400_000L, "7d", Local),
         ], Local),
-        Of("remove_data_directory_on_rewind_failure", SettingType.Boolean, "Clone again when pg_rewind fails.", "false"),
-        Of("remove_data_directory_on_diverged_timelines", SettingType.Boolean, "Clone again when timelines diverged.", "false"),
-        Of("create_replica_methods", SettingType.TextList, "Ways to create a replica, in order.", "basebackup"),
+        Of("remove_data_directory_on_rewind_failure", SettingType.Boolean, "Re-clone the node if pg_rewind fails.", "false"),
+        Of("remove_data_directory_on_diverged_timelines", SettingType.Boolean, "Re-clone the node if its timeline has diverged and pg_rewind cannot be used.", "false"),
+        Of("create_replica_methods", SettingType.TextList, "Replica creation methods, tried in this order.", "basebackup"),
         Of("create_replica_method", SettingType.TextList, "Older spelling of create_replica_methods."),
         Of("basebackup", SettingType.OptionList, "Options of pg_basebackup.") with { OfAgent = BaseBackupOfAgent },
         SettingSchemas.Section("callbacks", "Commands run on events, with the arguments ACTION ROLE SCOPE.",
             [.. new[] { "on_start", "on_stop", "on_restart", "on_reload", "on_role_change" }
                 .Select(c => Of(c, SettingType.Text, $"Command for {c}."))]),
-        Of("pre_promote", SettingType.Text, "Command before a promotion; failure, or no end within primary_start_timeout, gives the leadership back."),
-        Of("before_stop", SettingType.Text, "Command before PostgreSQL is stopped; the stop waits for it, within pg_ctl_timeout (at least 30 s), and goes on whatever its exit code."),
+        Of("pre_promote", SettingType.Text, "Command to run before a promotion. If the command fails or exceeds primary_start_timeout, the node releases the lease."),
+        Of("before_stop", SettingType.Text, "Command to run before PostgreSQL stops. The agent waits up to pg_ctl_timeout (at least 30 s) and ignores the exit code."),
     ];
 }

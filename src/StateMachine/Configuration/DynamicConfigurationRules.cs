@@ -86,8 +86,8 @@ public static partial class DynamicConfigurationRules
 
         if (read.SynchronousMode != SynchronousMode.Off && CommitOfNobody(read.Postgresql) is { } commit)
         {
-            notices.Add($"postgresql.parameters.synchronous_commit is {commit}: commits wait for no standby, and may be lost with the primary whatever "
-                + "synchronous_mode says");
+            notices.Add($"postgresql.parameters.synchronous_commit is {commit}: commits do not wait for a standby, and a failover can lose them although "
+                + "synchronous_mode is enabled; set synchronous_commit to on");
         }
 
         foreach (var name in PostgresqlSchema.AgentParameters)
@@ -129,9 +129,9 @@ public static partial class DynamicConfigurationRules
                 + $"into ttl {SettingHints.Seconds(written.TtlMs)} s"
             : $"ttl {SettingHints.Seconds(written.TtlMs)} s, loop_wait {SettingHints.Seconds(written.LoopWaitMs)} s and retry_timeout "
                 + $"{SettingHints.Seconds(written.RetryTimeoutMs)} s "
-                + $"are shorter than the least that can be kept ({SettingHints.Seconds(LeaseTimings.MinTtlMs)}, "
+                + $"include a value below its minimum ({SettingHints.Seconds(LeaseTimings.MinTtlMs)}, "
                     + $"{SettingHints.Seconds(LeaseTimings.MinLoopWaitMs)} and {SettingHints.Seconds(LeaseTimings.MinRetryTimeoutMs)} s)";
-        return $"{why}; in force are ttl {SettingHints.Seconds(inForce.TtlMs)} s, loop_wait {SettingHints.Seconds(inForce.LoopWaitMs)} s and retry_timeout "
+        return $"{why}; the effective values are ttl {SettingHints.Seconds(inForce.TtlMs)} s, loop_wait {SettingHints.Seconds(inForce.LoopWaitMs)} s and retry_timeout "
             + $"{SettingHints.Seconds(inForce.RetryTimeoutMs)} s";
     }
 

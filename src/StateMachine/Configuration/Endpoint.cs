@@ -33,7 +33,7 @@ public static class Endpoint
 
             if (own is not null && i < parts.Length - 1)
             {
-                problem = "only the last address has a port, and it holds for all";
+                problem = "write the port once, after the last address; that port applies to all addresses";
                 return false;
             }
 
@@ -42,7 +42,7 @@ public static class Endpoint
 
         if (hosts.Length > 1 && hosts.Contains(EveryHost, StringComparer.Ordinal))
         {
-            problem = $"'{EveryHost}' is every address already, and stands alone";
+            problem = $"'{EveryHost}' means all addresses and cannot be combined with other addresses";
             return false;
         }
 
@@ -71,7 +71,7 @@ public static class Endpoint
             host = colon < 0 ? text : colon == 0 ? EveryHost : text[..colon];
             if (colon < 0 && TryReadPort(text, out _))
             {
-                problem = $"{text} is a port without an address; every address is '{EveryHost}:{text}'";
+                problem = $"{text} is a port without an address; to listen on all addresses, write '{EveryHost}:{text}'";
                 return false;
             }
 
@@ -82,7 +82,7 @@ public static class Endpoint
         var withPort = IsAddressV6(text[..colon]) && TryReadPort(text[(colon + 1)..], out port);
         if (withPort && IsAddressV6(text))
         {
-            problem = $"{text} can be read in two ways: write [{text[..colon]}]:{port}, or [{text}] when all of it is the address";
+            problem = $"{text} can be read in two ways: write [{text[..colon]}]:{port}, or [{text}] for an address without a port";
             return false;
         }
 

@@ -32,7 +32,7 @@ public static class LogicalSlotRules
         if (SlotsIn(whole).FirstOrDefault() is not { } slot) return null;
         string? path = IsWalLogical(before) && !IsWalLogical(whole) ? WalLevel : AreSlotsUsed(before) && !AreSlotsUsed(whole) ? UseSlots : null;
         return path is null ? null
-            : new(path, $"is needed as it is by the logical slot {slot}, and nothing was changed: take that out of the section slots first",
+            : new(path, $"cannot be changed while the logical slot {slot} is configured: remove the slot from 'slots' first",
                 ConfigurationProblemKind.Conflict, 0, null);
     }
 
@@ -43,9 +43,9 @@ public static class LogicalSlotRules
             || SettingReader.Boolean(read.Document.Find("postgresql.parameters.sync_replication_slots")) == true);
 
     private static string? WhyNot(SettingMap whole) =>
-        !IsWalLogical(whole) ? $"a logical slot needs {WalLevel}: logical, and a restart where that is new"
+        !IsWalLogical(whole) ? $"a logical slot needs {WalLevel}: logical, and PostgreSQL must be restarted after that change"
         : !AreSlotsUsed(whole) ? $"a logical slot needs {UseSlots}: true"
-        : SlotsIn(whole).Count() > SlotPositions.Capacity ? $"a cluster keeps at most {SlotPositions.Capacity} logical slots: take another out first"
+        : SlotsIn(whole).Count() > SlotPositions.Capacity ? $"a cluster keeps at most {SlotPositions.Capacity} logical slots: remove another logical slot first"
         : null;
 
     private static IEnumerable<string> SlotsIn(SettingMap document) =>

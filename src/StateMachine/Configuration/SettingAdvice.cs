@@ -76,7 +76,7 @@ public static class SettingAdvice
     private static ConfigurationProblem Misplaced(ConfigurationProblem problem, string place) => problem with
     {
         Message = $"{Unknown} here; did you mean '{place}'?"
-            + (IsOfCluster(place) && !IsOfCluster(problem.Path) ? " A cluster that runs takes it by 'patroni-raft edit-config'" : ""),
+            + (IsOfCluster(place) && !IsOfCluster(problem.Path) ? " In a running cluster, use 'patroni-raft edit-config'" : ""),
     };
 
     /// <summary>Where a key may stand.</summary>

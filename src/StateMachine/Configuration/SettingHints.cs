@@ -25,6 +25,15 @@ public static class SettingHints
         _ => "text",
     };
 
+    /// <summary>The message for an absent required key. Only a node's file can lack one, so the text is never replicated.</summary>
+    public static string Missing(SettingSchema schema)
+    {
+        string[] keys = [.. schema.Children.Where(static child => child.Required).Select(static child => child.Key)];
+        return keys.Length > 0
+            ? $"is required but not set; add this section with {string.Join(", ", keys)}"
+            : $"is required but not set; add this key ({schema.Description.Split(". ")[0].TrimEnd('.')})";
+    }
+
     /// <summary>Milliseconds as seconds without needless digits: 2500 is "2.5".</summary>
     public static string Seconds(long milliseconds) => (milliseconds / 1000m).ToString("0.###", CultureInfo.InvariantCulture);
 

@@ -21,7 +21,7 @@ public static class SettingNotices
             var at = path.Length == 0 ? entry.Key : path + "." + entry.Key;
             foreach (var option in child.OfAgent.Intersect(Options(entry.Value)))
             {
-                yield return $"{at}: the option '{option}' has no effect: the agent decides it";
+                yield return $"{at}: the option '{option}' has no effect: the agent controls this option";
             }
 
             if (child.NoEffect.Length > 0)
@@ -30,11 +30,11 @@ public static class SettingNotices
             }
             else if (child.Type == SettingType.Secret && entry.Value is SettingScalar { Kind: SettingScalarKind.Number, Line: > 0 and var line })
             {
-                yield return $"{at} in line {line} is a number without quotes; put it in quotes, so that it stays what you wrote whatever you change in it";
+                yield return $"{at} in line {line} is a number without quotes; put it in quotes, because YAML can change numbers such as 0123";
             }
             else if (child.Type == SettingType.Secret && entry.Value is { PrecedesHash: true, Line: var cut })
             {
-                yield return $"{at} in line {cut} ends before the #, with which a comment begins in YAML; put it in quotes if that belongs to it";
+                yield return $"{at} in line {cut} ends before the #, which starts a comment in YAML; put it in quotes if the # is part of the value";
             }
             else if (entry.Value is SettingMap below)
             {
@@ -57,8 +57,8 @@ public static class SettingNotices
         }
 
         var able = string.Join(" or ", state.Sync.Standbys.Select(static member => member.Node).Prepend(last).Distinct());
-        return $"synchronous_mode off takes effect when somebody leads: until then only {able} can be elected, because nobody else surely has every "
-            + "acknowledged commit. Start one of them, or promote another and lose what it lacks: patroni-raft failover --candidate NAME --accept-data-loss";
+        return $"synchronous_mode off takes effect when the cluster has a leader: until then only {able} can be elected, because other members may lack "
+            + "acknowledged commits. Start one of the named members, or accept possible data loss: patroni-raft failover --candidate NAME --accept-data-loss";
     }
 
     /// <summary>A notice as a header of an answer carries it: one line of ASCII.</summary>

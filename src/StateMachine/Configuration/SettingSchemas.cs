@@ -33,6 +33,6 @@ public static class SettingSchemas
             Places = places,
             ImplementedFrom = from,
             Children = known.IsDefault ? [] : known,
-            UserKeys = new SettingSchema("*", SettingType.Scalar, "a value of the user's own"),
+            UserKeys = new SettingSchema("*", SettingType.Scalar, "A custom value."),
         };
 }

@@ -11,6 +11,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
     private bool HasEnough => !FindsAll && problems.Count > ConfigurationProblem.MaxReported;
 
     /// <summary>Checks a whole document.</summary>
+    /// <remarks>Below feature level 5, the messages about a dynamic configuration are replicated state: do not reword them.</remarks>
     public void Validate(SettingMap document) => Map(root, document, "", place);
 
     private void Check(SettingSchema schema, SettingValue value, string path, SettingPlaces place)
@@ -19,7 +20,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
         {
             if (schema.Type == SettingType.Secret && value.PrecedesHash)
             {
-                problems.Add(new(path, "is empty: YAML takes what follows the # for a comment; put the value in quotes, '#...', or remove the key",
+                problems.Add(new(path, "is empty: in YAML, # starts a comment; put the value in quotes, '#...', or remove the key",
                     ConfigurationProblemKind.WrongType, value.Line, value.Source));
             }
 
@@ -83,7 +84,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
             if (child.Required && (child.Places & place) != 0 && map[child.Key] is null
                 && !(child.Type == SettingType.Secret && map.Entries.Any(entry => entry.Key == child.Key && entry.Value.PrecedesHash)))
             {
-                problems.Add(new(path.Length == 0 ? child.Key : path + "." + child.Key, $"is missing: {child.Description}",
+                problems.Add(new(path.Length == 0 ? child.Key : path + "." + child.Key, SettingHints.Missing(child),
                     ConfigurationProblemKind.Missing, map.Line, map.Source));
             }
         }
@@ -112,7 +113,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
         if (!readable)
         {
             var seen = schema.Type == SettingType.Secret && value is SettingScalar { Kind: var kind }
-                ? kind == SettingScalarKind.Number ? "an unquoted number, of which others read only the value" : "an unquoted boolean"
+                ? kind == SettingScalarKind.Number ? "an unquoted number, whose digits a YAML or JSON reader may change" : "an unquoted boolean"
                 : value.Describe();
             var hint = schema.Type is SettingType.Text or SettingType.Secret && value is SettingScalar ? "; put it in quotes" : "";
             problems.Add(

@@ -69,7 +69,7 @@ public static class UnsupportedSettings
         {
             if (setting.ImplementedFrom is not null || document[setting.Key] is not { } value || AsksForNothing(setting, value)) continue;
             if (before?[setting.Key] is { } held && SettingJson.Write(held) == SettingJson.Write(value)) continue;
-            yield return new(prefix + setting.Key, $"is not in this version, and nothing was changed: {setting.Description}",
+            yield return new(prefix + setting.Key, "is not supported by this version: remove the key",
                 ConfigurationProblemKind.NotAllowedHere,
                 value.Line, value.Source);
         }

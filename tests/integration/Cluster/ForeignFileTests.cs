@@ -27,7 +27,7 @@ public sealed partial class ForeignFileTests
             await File.WriteAllTextAsync(file, text);
             Printed refused = await Product.RunAsync(cluster.Root, ["run", file]);
             Assert.NotEqual(0, refused.ExitCode);
-            Assert.Contains("replace this section by 'raft'", refused.Error.Split('\n').First(line => line.StartsWith("Error", StringComparison.Ordinal)));
+            Assert.Contains("replace this section with 'raft'", refused.Error.Split('\n').First(line => line.StartsWith("Error", StringComparison.Ordinal)));
 
             string raft = $"raft:\n  self_addr: {node.RaftAddress}\n  data_dir: {node.RaftDirectory}\n";
             Assert.Single(Store().Matches(text));

@@ -51,7 +51,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
         }
     }
 
-    /// <summary>It is what README.md shows, and what packages bring.</summary>
+    /// <summary>It is what docs/production.md shows, and what packages bring.</summary>
     [Fact]
     public void The_sample_of_one_node_loads()
     {
@@ -106,7 +106,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
                 nostream: false
 
             """;
-        Assert.Equal("patroni.yml:6: etcd: there is no external store here: replace this section by 'raft' (self_addr, partner_addrs, data_dir, password)",
+        Assert.Equal("patroni.yml:6: etcd: Patroni.Raft uses no external DCS: replace this section with 'raft' (self_addr, partner_addrs, data_dir, password)",
             Assert.Single(Problems(etcd)));
 
         var moved = fixture.Load(etcd.Replace("etcd:\n  host: 127.0.0.1:2379", "raft:\n  self_addr: 127.0.0.1:7008\n  data_dir: raft"));
@@ -153,9 +153,9 @@ public sealed class ConfigurationLoaderTests : IDisposable
         Assert.Equal(
         [
             "patroni.yml:1: scope: must be text, not a list",
-            "patroni.yml:1: name: is missing: Name of the node, unique in the cluster.",
+            "patroni.yml:1: name: is required but not set; add this key (Name of the node, unique in the cluster)",
             "patroni.yml:2: nmae: is not a known key; did you mean 'name'?",
-            "patroni.yml:3: ttl: is not a known key here; did you mean 'bootstrap.dcs.ttl'? A cluster that runs takes it by 'patroni-raft edit-config'",
+            "patroni.yml:3: ttl: is not a known key here; did you mean 'bootstrap.dcs.ttl'? In a running cluster, use 'patroni-raft edit-config'",
             "patroni.yml:5: restapi.listen: must be host:port, not the text '127.0.0.1'",
             "patroni.yml:6: restapi.verify_client: must be one of none, optional, required, not the text 'maybe'",
             "patroni.yml:8: raft.self_addr: 10.0.0.1:7008 can be reached from other machines: set raft.password (make one with 'patroni-raft raft password') "
@@ -163,10 +163,10 @@ public sealed class ConfigurationLoaderTests : IDisposable
             "patroni.yml:10: raft.partner_adrs: is not a known key; did you mean 'partner_addrs'?",
             "patroni.yml:13: bootstrap.dcs.ttl: must be a time in seconds, or with a unit (ms, s, min, h, d) from 0 s to 86400 s, not the text 'long'",
             "patroni.yml:16: bootstrap.dcs.postgresql.parameters.max_connections: must be a whole number from 25 to 262143, not 3",
-            "patroni.yml:17: bootstrap.method: names 'wal_e', and there is no section bootstrap.wal_e with a command",
+            "patroni.yml:17: bootstrap.method: names 'wal_e', but there is no section bootstrap.wal_e with a command",
             "patroni.yml:20: postgresql.data_dir: must be text, not a map",
             "patroni.yml:21: postgresql.use_pg_rewind: must be a boolean (true/false, on/off, yes/no), not the text 'perhaps'",
-            "patroni.yml:23: postgresql.authentication.replication: is missing: User of the standbys.",
+            "patroni.yml:23: postgresql.authentication.replication: is required but not set; add this section with username",
             "patroni.yml:25: tags.nofailover: must be a boolean (true/false, on/off, yes/no), not the number 3",
         ], problems);
     }
@@ -177,7 +177,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
         var problems = Problems("{\n  \"scope\": \"a\\ud83d\\ude00\",\n\t\"name\": 5,\n  \"bogus\": [\n 1],\n  \"restapi\": {}\n}", "patroni.json");
         Assert.Contains("patroni.json:4: bogus: is not a known key: remove it, or write it below 'postgresql.parameters' when it is a parameter of PostgreSQL",
             problems);
-        Assert.Contains(problems, problem => problem.StartsWith("patroni.json:6: restapi.listen: is missing: host:port", StringComparison.Ordinal));
+        Assert.Contains(problems, problem => problem.StartsWith("patroni.json:6: restapi.listen: is required but not set", StringComparison.Ordinal));
     }
 
     [Theory]
@@ -337,7 +337,8 @@ public sealed class ConfigurationLoaderTests : IDisposable
     {
         const string Witness = "scope: s\nname: w\nrestapi: {listen: \"127.0.0.1:8011\"}\nraft: {self_addr: \"127.0.0.1:7011\", data_dir: r}\n";
         Assert.Null(fixture.Load(Witness, witness: true).Configuration!.Postgresql);
-        Assert.Equal("patroni.yml:1: postgresql: is missing: The PostgreSQL instance.", Assert.Single(Problems(Witness)));
+        Assert.Equal("patroni.yml:1: postgresql: is required but not set; add this section with listen, data_dir, authentication",
+            Assert.Single(Problems(Witness)));
     }
 
     [Theory]

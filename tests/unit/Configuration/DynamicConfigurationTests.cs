@@ -86,7 +86,7 @@ public sealed class DynamicConfigurationTests
         var (read, problems) = DynamicConfiguration.Parse(json);
         Assert.Empty(problems);
         Assert.Equal(new TimingsInForce(ttl, loopWait, retry), read!.Timings);
-        Assert.Contains("shorter than the least that can be kept (3, 0.5 and 1 s)", DynamicConfigurationRules.TimingNotice(read));
+        Assert.Contains("a value below its minimum (3, 0.5 and 1 s)", DynamicConfigurationRules.TimingNotice(read));
         Assert.NotEmpty(DynamicConfiguration.Validate(json, ClusterStateMachine.TimingsFittedLevel));
     }
 

@@ -69,7 +69,7 @@ public sealed class EffectivePostgresTests : IDisposable
         Assert.Equal(("8MB", "100", "host all all all md5"), Of(settings.In(isReplica: false)));
         Assert.Equal(("32MB", "100", "host all all all trust"), Of(settings.In(isReplica: true)));
         Assert.Equal(["max_connections", "port"],
-            dynamic.Notices.Where(n => n.Contains("is ignored: it is the same in every role")).Select(n => n.Split(' ')[0].Split('.')[^1]).Order());
+            dynamic.Notices.Where(n => n.Contains("is ignored: this parameter cannot depend on the role")).Select(n => n.Split(' ')[0].Split('.')[^1]).Order());
 
         static (string, string, string) Of(PostgresSettings s) => (s.Parameters["work_mem"], s.Parameters["max_connections"], Assert.Single(s.PgHba));
     }

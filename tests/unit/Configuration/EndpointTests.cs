@@ -29,8 +29,8 @@ public sealed class EndpointTests
     [InlineData("::1:5432", "[::1]:5432")]
     [InlineData("127.0.0.1, ::1:5432", "[::1]:5432")]
     [InlineData("2001:db8::1:10", "[2001:db8::1]:10")]
-    [InlineData("10.0.0.1:5432,10.0.0.2:5432", "only the last")]
-    [InlineData("*,10.0.0.1:5432", "alone")]
+    [InlineData("10.0.0.1:5432,10.0.0.2:5432", "write the port once")]
+    [InlineData("*,10.0.0.1:5432", "cannot be combined")]
     [InlineData("5432", "'*:5432'")]
     public void Refused_with_what_to_write(string text, string hint)
     {

@@ -126,12 +126,12 @@ public sealed class MistakeTests : IDisposable
     [InlineData("parameters={work_mem: 8MB}", "'postgresql.parameters'")]
     [InlineData("bootstrap.dcs.parameters={work_mem: 8MB}", "'bootstrap.dcs.postgresql.parameters'")]
     [InlineData("bootstrap.dcs.bin_dir=/x", "'postgresql.bin_dir'")]
-    [InlineData("bootstrap.initdb=['encoding: UTF8']", "leave out the quotes")]
+    [InlineData("bootstrap.initdb=['encoding: UTF8']", "remove the surrounding quotes")]
     [InlineData("bootstrap.initdb=['--data-checksums']", "without the dashes")]
     [InlineData("bootstrap.dcs.postgresql.basebackup=['max-rate 100M']", "'name: value'")]
-    [InlineData("raft.data_dir=data/raft", "beside")]
-    [InlineData("raft.data_dir=data", "beside")]
-    [InlineData("postgresql.state_dir=./data/../data/agent/", "beside")]
+    [InlineData("raft.data_dir=data/raft", "outside")]
+    [InlineData("raft.data_dir=data", "outside")]
+    [InlineData("postgresql.state_dir=./data/../data/agent/", "outside")]
     public void So_does_one_of_a_file(string set, string advice) =>
         Assert.Contains(advice, Assert.Single(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Problems).Message);
 
