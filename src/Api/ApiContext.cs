@@ -104,7 +104,7 @@ internal sealed class ApiContext(INode node, ApiOptions options)
         CancellationToken cancellation = context.RequestAborted;
         Outcome outcome = await node.ProposeAsync(command, RequestRecord.Tell(context, View.State), options.LogTimeout, cancellation);
         ClusterState state = await node.WaitForAsync(state => state.AppliedIndex >= outcome.Index, options.LogTimeout, cancellation)
-            ?? throw new ClusterUnavailableException($"The command was applied at index {outcome.Index}, but this node has not followed up to it yet.");
+            ?? throw new ClusterUnavailableException($"The command was applied at Raft log index {outcome.Index}, but this node has not caught up yet. Check the result on another node.");
         return (outcome, Observe(state));
     }
 }

@@ -268,7 +268,7 @@ public sealed class ApiHost : IAsyncDisposable
         {
             // Falls through to the sentence below.
         }
-        throw new ApiStartException(ApiStartFailure.AddressUnusable, $"restapi.listen: the host name '{host}' has no address.");
+        throw new ApiStartException(ApiStartFailure.AddressUnusable, $"restapi.listen: the host name '{host}' cannot be resolved. Correct the name, or use an IP address.");
     }
 
     private static ApiStartException? Explain(ApiOptions options, Exception error)
@@ -277,11 +277,11 @@ public sealed class ApiHost : IAsyncDisposable
         for (Exception? cause = error; cause is not null; cause = cause.InnerException)
         {
             if (cause is AddressInUseException or SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
-                return new(ApiStartFailure.AddressInUse, $"restapi.listen: {address} is used by another process.", error);
+                return new(ApiStartFailure.AddressInUse, $"restapi.listen: {address} is used by another process. Stop that process, or choose another port.", error);
             if (cause is SocketException { SocketErrorCode: SocketError.AccessDenied })
-                return new(ApiStartFailure.AddressUnusable, $"restapi.listen: this user may not listen on {address}.", error);
+                return new(ApiStartFailure.AddressUnusable, $"restapi.listen: this user may not listen on {address}. Choose a port above 1023.", error);
             if (cause is SocketException socket)
-                return new(ApiStartFailure.AddressUnusable, $"restapi.listen: {address} cannot be used: {socket.Message}.", error);
+                return new(ApiStartFailure.AddressUnusable, $"restapi.listen: {address} cannot be used: {ErrorText.Of(socket)}. Use an address of this host.", error);
         }
         return null;
     }

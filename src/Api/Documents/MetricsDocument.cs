@@ -32,8 +32,8 @@ internal static class MetricsDocument
         var metrics = new Writer(text, Labels(view.Snapshot));
         NodeSnapshot snapshot = view.Snapshot;
         long leftMs = snapshot.HoldsLease(nowMs) ? snapshot.LeaseDeadlineMs!.Value - nowMs : 0;
-        metrics.Gauge("patroni_raft_lease_seconds_left", "Seconds until this node fences itself unless it renews, 0 if it holds no lease.", Seconds(leftMs));
-        metrics.Gauge("patroni_raft_loop_age_seconds", "Seconds since the last turn of the HA loop.", Seconds(Math.Max(0, nowMs - snapshot.LastTurnMs)));
+        metrics.Gauge("patroni_raft_lease_seconds_left", "Seconds until automatic fencing unless the lease is renewed, 0 without a lease.", Seconds(leftMs));
+        metrics.Gauge("patroni_raft_loop_age_seconds", "Seconds since the last iteration of the HA loop.", Seconds(Math.Max(0, nowMs - snapshot.LastTurnMs)));
         return Encoding.UTF8.GetBytes(text.ToString());
     }
 

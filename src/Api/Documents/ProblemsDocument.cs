@@ -10,8 +10,8 @@ internal static class ProblemsDocument
     /// <summary>An election of the Raft leader takes much less.</summary>
     private const long NoQuorumAfterMs = 5_000;
 
-    private static readonly MemberProblem NoQuorum = new(ProblemCodes.NoQuorum, "it cannot reach a majority of the Raft group, so its view of the other members "
-        + "is out of date and no failover can be decided here; run 'patroni-raft raft status', and start or reconnect the missing voters");
+    private static readonly MemberProblem NoQuorum = new(ProblemCodes.NoQuorum, "this node cannot reach a majority of the Raft group, "
+        + "so its view of the cluster may be out of date. Run 'patroni-raft raft status', and start or reconnect the missing voters");
 
     /// <summary>The problems of the node that is asked, including the one that it cannot report through the log.</summary>
     public static ProblemList Of(NodeSnapshot snapshot) =>

@@ -54,51 +54,51 @@ internal sealed class RaftMetrics
     {
         registry.SetStaticLabels(new Dictionary<string, string> { ["scope"] = scope, ["name"] = name });
         IMetricFactory make = Metrics.WithCustomRegistry(registry);
-        info = make.CreateGauge("patroni_raft_info", "Value is 1; the label tells the version of this program.", labelNames: ["version"]);
+        info = make.CreateGauge("patroni_raft_info", "Always 1. The label is the patroni-raft version.", labelNames: ["version"]);
         info.WithLabels(StatusDocument.ProductVersion).Set(1);
         role = make.CreateGauge("patroni_raft_role", "Value is 1 for the role that this node has in the Raft group, 0 for the others.", labelNames: ["role"]);
-        leader = make.CreateGauge("patroni_raft_leader", "Value is 1 if this node leads the Raft group, 0 otherwise.");
-        hasLeader = make.CreateGauge("patroni_raft_has_leader", "Value is 1 if this node knows a leader of the Raft group, 0 otherwise.");
-        term = make.CreateGauge("patroni_raft_term", "Raft term.");
-        commitIndex = make.CreateGauge("patroni_raft_commit_index", "Highest index of the log known to be committed.");
-        appliedIndex = make.CreateGauge("patroni_raft_applied_index", "Highest index of the log applied here.");
+        leader = make.CreateGauge("patroni_raft_leader", "Value is 1 if this node is the Raft leader, 0 otherwise.");
+        hasLeader = make.CreateGauge("patroni_raft_has_leader", "Value is 1 if this node sees a Raft leader, 0 otherwise.");
+        term = make.CreateGauge("patroni_raft_term", "Current Raft term.");
+        commitIndex = make.CreateGauge("patroni_raft_commit_index", "Highest Raft log index known to be committed.");
+        appliedIndex = make.CreateGauge("patroni_raft_applied_index", "Highest Raft log index applied on this node.");
         peers = make.CreateGauge("patroni_raft_peers", "Number of voters of the Raft group.");
-        slotBytes = make.CreateGauge("patroni_raft_slot_retained_bytes", "WAL that a replication slot of this node keeps, in bytes.",
+        slotBytes = make.CreateGauge("patroni_raft_slot_retained_bytes", "Bytes of WAL retained by a replication slot on this node.",
             labelNames: ["slot", "owner"]);
-        slotActive = make.CreateGauge("patroni_raft_slot_active", "Value is 1 if somebody streams from the replication slot, 0 otherwise.",
+        slotActive = make.CreateGauge("patroni_raft_slot_active", "Value is 1 if the replication slot is in use, 0 otherwise.",
             labelNames: ["slot"]);
         slotStatus = make.CreateGauge("patroni_raft_slot_wal_status",
-            "Value is 1; the label tells whether PostgreSQL still has the WAL of the replication slot: reserved, extended, unreserved or lost.",
+            "Always 1. The status label is the wal_status of the replication slot: reserved, extended, unreserved or lost.",
             labelNames: ["slot", "status"]);
-        maintenance = make.CreateGauge("patroni_raft_maintenance", "Value is 1 if an operator took this node into maintenance, 0 otherwise.");
-        fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if an operator fenced this node, so that its PostgreSQL stays stopped, 0 otherwise.");
-        problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each problem that this node has now; the label is its code.", labelNames: ["code"]);
+        maintenance = make.CreateGauge("patroni_raft_maintenance", "Value is 1 if this node is in node maintenance, 0 otherwise.");
+        fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if a manual fence keeps PostgreSQL stopped on this node, 0 otherwise.");
+        problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
         diskTrouble = make.CreateGauge(
-            "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, so that it does not lead, 0 otherwise.");
+            "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, 0 otherwise.");
         primaryStalled = make.CreateGauge("patroni_raft_primary_stalled",
             "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         certificateTrouble = make.CreateGauge("patroni_raft_certificate_trouble",
-            "Value is 1 while certificates of this node's Raft port or REST API end soon, or renewed ones cannot be used, 0 otherwise.");
-        vip = make.CreateGauge("patroni_raft_vip", "Value is 1 if the address, which follows the primary, is up at this node, 0 otherwise.", labelNames: ["address"]);
+            "Value is 1 while a Raft or REST API certificate of this node expires soon or cannot be reloaded, 0 otherwise.");
+        vip = make.CreateGauge("patroni_raft_vip", "Value is 1 if the virtual IP address is assigned to this node, 0 otherwise.", labelNames: ["address"]);
         syncStandbys = make.CreateGauge("patroni_raft_sync_standbys",
-            "On the primary: standbys that have every acknowledged commit, whichever is elected; 0 without synchronous mode.");
-        syncQuorum = make.CreateGauge("patroni_raft_sync_quorum", "Further members of the synchronous set that an election needs.");
+            "On the primary: number of standbys guaranteed to have each acknowledged commit, 0 without synchronous mode.");
+        syncQuorum = make.CreateGauge("patroni_raft_sync_quorum", "Number of synchronous members besides the candidate that must respond in a leader election.");
         syncDegraded = make.CreateGauge("patroni_raft_sync_degraded_seconds",
-            "On the primary: seconds for which fewer standbys than wanted have had every commit, 0 when none is missing.");
+            "On the primary: seconds with fewer synchronous standbys than configured, 0 if none is missing.");
         syncBlocked = make.CreateGauge("patroni_raft_sync_blocked_seconds",
-            "On the primary: seconds for which commits have waited because strict mode has no standby, 0 when they do not.");
+            "On the primary: seconds for which synchronous_mode_strict has blocked commits, 0 if commits are not blocked.");
         siteLag = make.CreateGauge("patroni_raft_site_lag_bytes",
-            "On the leader of a standby cluster: WAL that the other site has and that was not received here, in bytes; 0 while nobody tells.");
+            "On the standby leader: bytes of WAL not yet received from the remote primary, 0 if unknown.");
         siteSilent = make.CreateGauge("patroni_raft_site_silent",
-            "Value is 1 while the leader of a standby cluster neither streams from the host that it follows nor gets an answer there, 0 otherwise.");
-        elections = make.CreateCounter("patroni_raft_elections_total", "Elections of a Raft leader seen since this agent started.");
-        events = make.CreateCounter("patroni_raft_events_total", "Number of the newest significant event.");
+            "Value is 1 while the standby leader can neither stream from nor query the remote primary, 0 otherwise.");
+        elections = make.CreateCounter("patroni_raft_elections_total", "Raft elections seen since this agent started.");
+        events = make.CreateCounter("patroni_raft_events_total", "Number of events recorded in the event log.");
         // Gauges, because some parsers append _total to a counter's name and would then find each series twice.
         deprecatedElections = make.CreateGauge("patroni_raft_elections", "Deprecated: use patroni_raft_elections_total.");
         deprecatedEvents = make.CreateGauge("patroni_raft_events", "Deprecated: use patroni_raft_events_total.");
-        commitLatency = make.CreateHistogram("patroni_raft_commit_latency_seconds", "Time from a proposal of this node to its outcome.",
+        commitLatency = make.CreateHistogram("patroni_raft_commit_latency_seconds", "Seconds needed to commit a command of this node to the Raft log.",
             new HistogramConfiguration { Buckets = Histogram.ExponentialBuckets(0.0005, 2, 14) });
     }
 

@@ -41,13 +41,13 @@ public static class StatusLine
 
     private static string Why(NodeSnapshot snapshot)
     {
-        if (snapshot.IsRemoved) return "removed from its group";
+        if (snapshot.IsRemoved) return "removed from the Raft group";
         if (snapshot.Report.DiskTrouble.Length > 0) return snapshot.Report.DiskTrouble;
         if (snapshot.Report.Note.Length > 0) return snapshot.Report.Note;
         if (snapshot.Refusal.Length > 0) return snapshot.Refusal;
         if (snapshot.ActionProgress.Length > 0) return snapshot.ActionProgress;
         if (snapshot.State.Settings.Pause) return "the cluster is paused";
-        if (snapshot.State.Lease is null) return snapshot.Reason.Length > 0 ? $"nobody leads; {snapshot.Reason}" : "nobody leads";
+        if (snapshot.State.Lease is null) return snapshot.Reason.Length > 0 ? $"no leader; {snapshot.Reason}" : "no leader";
         return snapshot.IsWitness || snapshot.Rule?.Kind == RuleKind.Rest ? "" : snapshot.Reason;
     }
 }

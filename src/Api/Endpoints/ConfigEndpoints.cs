@@ -60,7 +60,7 @@ internal static class ConfigEndpoints
         }
         if (!TryReadIfMatch(context.Request, out long expected))
         {
-            await Reply.Text(context, 412, "If-Match must be one version as ETag gave it, for example \"1234\".");
+            await Reply.Text(context, 412, "If-Match must be one version from the ETag header, for example \"1234\".");
             return;
         }
         await api.WaitForFirstLevelAsync(context.RequestAborted);
@@ -94,7 +94,7 @@ internal static class ConfigEndpoints
         if (after is not null && before is { FeatureLevel: < ClusterStateMachine.StandbyClusterLevel, Settings.IsStandbyCluster: false }
             && DynamicConfiguration.ReadAccepted(after).IsStandbyCluster)
         {
-            await Reply.Text(context, 400, "standby_cluster: not every node of the cluster has a version that knows it yet, and nothing was changed");
+            await Reply.Text(context, 400, "standby_cluster: some agents are too old for this setting. Upgrade every agent first. Nothing was changed.");
             return;
         }
 

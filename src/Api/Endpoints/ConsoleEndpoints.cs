@@ -14,6 +14,8 @@ internal static class ConsoleEndpoints
     {
         ConsolePage page = ConsolePage.Read();
         routes.MapGet("/ui/", (RequestDelegate)(context => Open(context, api, page)));
+        routes.MapGet("/ui/events",
+            (RequestDelegate)(context => Reply.Json(context, 200, PythonJsonWriter.ToBytes(api.View.State, EventList.Write))));
         routes.MapGet("/ui/trend", (RequestDelegate)(context => EventsEndpoints.TryRead(context.Request, "since", 0, out long since)
             ? Reply.Json(context, 200, PythonJsonWriter.ToBytes((trend, since), static (writer, a) => a.trend.Write(writer, a.since)))
             : Reply.Text(context, 400, "since must be a time in Unix milliseconds.")));

@@ -49,17 +49,17 @@ internal static class ModeEndpoints
         await Reply.Text(context, status, text);
     }
 
-    private static string Until(long? unixMs) => unixMs is { } until ? $" until {ModeOrder.Utc(until)}" : "";
+    private static string Until(long? unixMs) => unixMs is { } until ? $" until {TimeText.Utc(until)}" : "";
 
     private static async Task<(int Status, string Text)> Stopped(ApiContext api, NodeName member, ClusterState state, string done,
         CancellationToken cancellation)
     {
         if (state.Members.GetValueOrDefault(member) is not { Presence: MemberPresence.Alive })
-            return (202, $"{done}. It does not report, so that nobody knows what its PostgreSQL does; its agent stops it as soon as it is back");
+            return (202, $"{done}. The agent of {member} is not reporting, so PostgreSQL may still be running. The agent will stop PostgreSQL when it reconnects");
         ClusterState? stopped = await api.Node.WaitForAsync(now => IsDown(now, member), TimeSpan.FromSeconds(StopSeconds), cancellation);
-        if (stopped is null) return (202, $"{done}. Its PostgreSQL has not stopped within {StopSeconds} seconds, and goes on stopping");
+        if (stopped is null) return (202, $"{done}. PostgreSQL has not stopped within {StopSeconds} seconds and is still shutting down. Check with 'patroni-raft list'");
         return api.Observe(stopped).Members.GetValueOrDefault(member) is { Fence: null } or null
-            ? (409, $"the fence of {member} was ended before its PostgreSQL was stopped")
+            ? (409, $"the manual fence of {member} was lifted before PostgreSQL had stopped")
             : (200, $"{done}, and its PostgreSQL is stopped");
     }
 
@@ -93,7 +93,7 @@ internal static class ModeEndpoints
         seconds = null;
         foreach (JsonProperty field in body.EnumerateObject())
         {
-            if (field.Name != "seconds") return $"Unknown field '{field.Name}'; known is seconds.";
+            if (field.Name != "seconds") return $"Unknown field '{field.Name}'. The only allowed field is seconds.";
             if (field.Value.ValueKind != JsonValueKind.Number || !field.Value.TryGetInt64(out long number) || number is < 1 or > LongestSeconds)
                 return $"seconds must be a whole number from 1 to {LongestSeconds}.";
             seconds = number;

@@ -107,7 +107,7 @@ internal static class RaftEndpoints
         ulong system = ReadText(json.Root, "system_identifier", out string text) is null && ulong.TryParse(text, out ulong given) ? given : 0;
         var applicant = new Applicant(scope, peer, IsTrue(json.Root, "knows_group")) { SystemIdentifier = system };
         Admission? admission = await api.Node.AdmitAsync(applicant, context.RequestAborted);
-        if (admission is null) await Done(context, api, new(false, "This node does not lead the Raft group."));
+        if (admission is null) await Done(context, api, new(false, "This node is not the Raft leader. Send the request to the Raft leader."));
         else if (admission.Verdict == AdmissionVerdict.Add) await Reply.Text(context, 200, $"{name} is a member of the Raft group now");
         else await Reply.Text(context, admission.Verdict == AdmissionVerdict.Wait ? 503 : 412, admission.Reason);
     }
@@ -143,7 +143,7 @@ internal static class RaftEndpoints
             return;
         }
         (Outcome outcome, _) = await api.ProposeAsync(context, new ExpireLeader(lease.Epoch, lease.LastRenewalIndex, true));
-        await Reply.Text(context, outcome.IsAccepted ? 200 : 412, outcome.IsAccepted ? $"the lease of {leader} was taken from it" : outcome.Reason);
+        await Reply.Text(context, outcome.IsAccepted ? 200 : 412, outcome.IsAccepted ? $"the lease of {leader} was revoked" : outcome.Reason);
     }
 
     private static Task Done(HttpContext context, ApiContext api, OperationResult result)

@@ -36,8 +36,8 @@ internal static class RemovalEndpoints
             // While somebody may write, nobody must be able to begin anew.
             (_, _, { } leader) =>
                 (409,
-                    $"{leader} holds the lease of the leader. Pause the cluster, stop PostgreSQL and the agent of {leader}, and remove the cluster once the "
-                        + $"lease is over."),
+                    $"{leader} is still the leader. Pause the cluster, stop PostgreSQL and the agent of {leader}, and remove the cluster once the "
+                        + $"lease has expired."),
             _ => (503, outcome.Reason),
         };
         await Reply.Text(context, status, text);

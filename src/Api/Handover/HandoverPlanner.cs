@@ -60,9 +60,9 @@ internal static class HandoverPlanner
         bool switchover = !isFailover || body.Leader is not null;
         if (schedule is null && WhyImpossible(state, body, switchover) is { } reason) return new HandoverPlan.Refused(412, reason);
         // Patroni ignores such a field, hence all that Patroni refuses comes first.
-        if (switchover && body.AcceptsDataLoss) return new HandoverPlan.Refused(400, "accept_data_loss is for a failover; a switchover loses nothing");
+        if (switchover && body.AcceptsDataLoss) return new HandoverPlan.Refused(400, "accept_data_loss applies only to a failover, because a switchover loses no data");
         if (body.Unknown is { } unknown)
-            return new HandoverPlan.Refused(400, $"Unknown field '{unknown}'; known are leader, candidate, site, scheduled_at and accept_data_loss.");
+            return new HandoverPlan.Refused(400, $"Unknown field '{unknown}'. The allowed fields are leader, candidate, site, scheduled_at and accept_data_loss.");
         var command = new RequestHandover(
             switchover ? HandoverKind.Switchover : HandoverKind.Failover, body.Leader, body.Candidate,
             schedule?.At.ToUnixTimeMilliseconds(), schedule?.Text)
@@ -111,9 +111,9 @@ internal static class HandoverPlanner
     /// </summary>
     private static string? Limitation(ClusterState state, Member member, bool switchover, bool acceptsDataLoss)
     {
-        if (member.Name == state.Leader) return "it is the leader";
+        if (member.Name == state.Leader) return "already the leader";
         if (switchover) return SwitchoverRules.WhyUnfit(state, member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
-        if (member.Presence != MemberPresence.Alive) return "it does not report";
+        if (member.Presence != MemberPresence.Alive) return "its agent is not reporting";
         if (member.Report.State != PostgresState.Running) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
         if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;
         // What the election will ask, with this request on the table.
@@ -124,7 +124,7 @@ internal static class HandoverPlanner
             : null;
         if ((Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? offLineage) is not (_, var reason)) return null;
         return !acceptsDataLoss && Limitation(state, member, switchover, acceptsDataLoss: true) is null
-            ? $"{reason}; accept_data_loss (--accept-data-loss) promotes it all the same"
+            ? $"{reason}; to promote this member anyway, use --accept-data-loss (accept_data_loss in the API)"
             : reason.ToString();
     }
 }

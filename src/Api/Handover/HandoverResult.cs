@@ -41,10 +41,10 @@ internal sealed record HandoverResult(long RequestIndex, LeaderLease? Before, No
     {
         string text = $"{Title} status unknown after {seconds} seconds; operation may still be in progress";
         if (promise is not null)
-            text += $". Failsafe mode: {promise.Holder} had a promise that nobody stands for election while it is primary without quorum, and gets no further one";
+            text += $". Failsafe mode: the election waits until the last failsafe acknowledgement given to {promise.Holder} expires";
         if (state is { Lease: null, Sync.Quorum: > 0, Handover: not { AcceptsDataLoss: true } })
-            text += $". Quorum mode: {state.Sync.Quorum} more of the synchronous set must answer without being ahead of the candidate; 'explain' says who did, "
-                + "and --accept-data-loss goes on without them";
+            text += $". Quorum mode: {state.Sync.Quorum} other synchronous members must confirm that they have no newer WAL than the candidate. "
+                + "'patroni-raft explain' shows their responses, and --accept-data-loss skips this check";
         return (503, text);
     }
 

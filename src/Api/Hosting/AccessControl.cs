@@ -14,14 +14,14 @@ internal sealed class AccessControl
 {
     private const string Realm = "Basic realm=\"Patroni\"";
     private const string RaftNeedsSecret =
-        "the Raft group is open to holders of the cluster's secret (raft.password; the command line takes it from the file given with -c), of a client "
-            + "certificate, or of the user of restapi.authentication";
+        "requests about the Raft group need raft.password (pass a node's configuration file with -c FILE), a client certificate, "
+            + "or the credentials of restapi.authentication";
     private const string RaftNeedsSignature =
-        "over plain HTTP from another machine the Raft group takes requests only that are signed with the cluster's secret (the command line does so with -c "
-            + "and a file that has raft.password); with a user or a certificate use HTTPS (restapi.certfile)";
+        "over plain HTTP, a remote request about the Raft group must be signed with raft.password: pass a node's configuration file "
+            + "with -c FILE. To authenticate with a user or a certificate instead, use HTTPS (restapi.certfile)";
     private const string TokensAreGone =
-        "node tokens are not taken any more: requests about the Raft group are signed, which the nodes and the command line of this version do; upgrade the "
-            + "one that asks";
+        "node tokens are no longer accepted, because requests about the Raft group must be signed. "
+            + "Upgrade the agent or command line that sent this request";
     private const string NodeRealm = $"{NodeKey.SignatureHeader} realm=\"Patroni.Raft node\"";
 
     private readonly ApiContext api;
@@ -149,8 +149,8 @@ internal sealed class AccessControl
             // A proxy on this machine, and whoever may use it, has an address of this machine too.
             return rules.TrustsLoopback && context.Connection.RemoteIpAddress is { } address && IPAddress.IsLoopback(address)
                 ? null
-                : "requests about the Raft group need raft.password on all nodes, or client certificates (restapi.verify_client); where no proxy runs, "
-                    + "restapi.trust_loopback lets this machine in";
+                : "requests about the Raft group need raft.password on all nodes, or client certificates (restapi.verify_client). If no proxy runs on this host, "
+                    + "you can allow local requests with restapi.trust_loopback";
         }
         if (ProvesNothing(context)) return "no auth header received";
         return IsFromNode(context) ? null : Wrong(context);

@@ -76,7 +76,7 @@ internal sealed class Certificates
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {
             throw new ApiStartException(
-                ApiStartFailure.CertificateUnusable, $"restapi.certfile {tls.CertFile} with key {keyFile} cannot be used: {error.Message}", error);
+                ApiStartFailure.CertificateUnusable, $"restapi.certfile {tls.CertFile} with key {keyFile} cannot be used: {ErrorText.Of(error)}", error);
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class Certificates
         {
             return tls.VerifyClient == ClientVerification.None ? null
                 : throw new ApiStartException(ApiStartFailure.Configuration,
-                    "restapi.verify_client: needs restapi.cafile, the authorities of this cluster's client certificates.");
+                    "restapi.verify_client: needs restapi.cafile. Set restapi.cafile to the CA that signs the client certificates.");
         }
         try
         {
@@ -98,7 +98,7 @@ internal sealed class Certificates
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new ApiStartException(ApiStartFailure.CertificateUnusable, $"restapi.cafile {file} cannot be used: {error.Message}", error);
+            throw new ApiStartException(ApiStartFailure.CertificateUnusable, $"restapi.cafile {file} cannot be used: {ErrorText.Of(error)}", error);
         }
     }
 

@@ -51,15 +51,16 @@ internal sealed partial class RequestGuard(ILogger logger)
                 return Reply.Text(context, 503, error.Message);
             case BadHttpRequestException { StatusCode: 408 }:
                 return Reply.Text(context, 408, "The request body arrived too slowly.");
-            case BadHttpRequestException:
+            case BadHttpRequestException bad:
                 // 413 and the like; the contract wants 400 for everything that is wrong with a request.
-                return Reply.Text(context, 400, error.Message);
+                return Reply.Text(context, 400,
+                    bad.StatusCode == 413 ? RequestBody.TooBig : "The request body is incomplete, or its HTTP encoding is invalid.");
             default:
                 LogFailure(logger, context.Request.Method, context.Request.Path.Value ?? "", error);
-                return Reply.Text(context, 500, "The agent failed to answer; its log says why.");
+                return Reply.Text(context, 500, "Internal error in the agent. See the agent log on this node for the cause.");
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "{Method} {Path} failed")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "REST API request {Method} {Path} failed")]
     private static partial void LogFailure(ILogger logger, string method, string path, Exception error);
 }

@@ -58,7 +58,7 @@ internal sealed partial class RequestRecord(Requester by)
     /// <summary>Records a request that was answered. What cannot be recorded is told in the log.</summary>
     private static async Task NoteAsync(ApiContext api, Requester by, string request, int status)
     {
-        string problem = "too many requests wait to be recorded";
+        string problem = "too many requests are waiting to be recorded";
         try
         {
             if (Interlocked.Increment(ref waiting) <= MostWaiting)
@@ -70,7 +70,7 @@ internal sealed partial class RequestRecord(Requester by)
         catch (Exception error)
         {
             // Nobody waits for it who could be told.
-            problem = error.Message;
+            problem = ErrorText.Of(error);
         }
         finally
         {
@@ -83,6 +83,6 @@ internal sealed partial class RequestRecord(Requester by)
     private static string Read(HttpContext context, string header) =>
         string.Concat(Uri.UnescapeDataString(context.Request.Headers[header].ToString()).Select(static c => char.IsControl(c) ? ' ' : c)).Trim();
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Request} of {User} from {Address} ({Why}) could not be recorded in the cluster's history: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Request} of {User} from {Address} ({Why}) could not be recorded in the event log: {Reason}")]
     private static partial void LogUnrecorded(ILogger logger, string request, string user, string address, string why, string reason);
 }

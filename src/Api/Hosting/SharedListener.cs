@@ -48,7 +48,7 @@ internal sealed class SharedListener(SharedPort port, ConnectionGate gate) : ICo
         if (context.Request.Path != SharedPort.ConnectPath) return next(context);
         context.Response.Headers.Connection = "close";
         return Reply.Text(
-            context, StatusCodes.Status421MisdirectedRequest, "Nodes of the Raft group need connections of their own here, without TLS around them.");
+            context, StatusCodes.Status421MisdirectedRequest, "Raft traffic on this port needs a direct connection, without an HTTP proxy or the REST API's TLS.");
     };
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellation = default)

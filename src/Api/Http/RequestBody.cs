@@ -76,7 +76,7 @@ internal static class RequestBody
         }
         catch (InvalidOperationException)
         {
-            return Refuse("The request body has text with half of a surrogate pair (\\ud800 to \\udfff); that is no Unicode text.");
+            return Refuse("The request body contains invalid Unicode: half of a surrogate pair (\\ud800 to \\udfff).");
         }
     }
 

@@ -66,7 +66,7 @@ internal static class RestartRules
                     break;
                 case "restored":
                     if (!OperationFields.TryReadBoolean(body, field.Name, out takesRestored)) return Refuse(400, "restored must be a boolean.");
-                    if (takesRestored && body.TryGetProperty("schedule", out _)) return Refuse(400, "restored data are taken at once; leave out the schedule.");
+                    if (takesRestored && body.TryGetProperty("schedule", out _)) return Refuse(400, "A restart with restored data cannot be scheduled. Omit schedule.");
                     break;
                 default:
                     return Refuse(400, $"Unknown filter for the scheduled restart: {field.Name}");

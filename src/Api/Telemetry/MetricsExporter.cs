@@ -75,22 +75,22 @@ public sealed partial class MetricsExporter : IAsyncDisposable
             using var request = new HttpRequestMessage(HttpMethod.Post, $"{endpoint.AbsoluteUri.TrimEnd('/')}/v1/metrics") { Content = body };
             foreach ((string name, string value) in settings.Headers) request.Headers.TryAddWithoutValidation(name, value);
             using HttpResponseMessage answer = await client.SendAsync(request, ending.Token);
-            return answer.IsSuccessStatusCode ? null : $"it answers {(int)answer.StatusCode}";
+            return answer.IsSuccessStatusCode ? null : $"the collector responded with HTTP {(int)answer.StatusCode}";
         }
         catch (OperationCanceledException) when (!ending.IsCancellationRequested)
         {
-            return $"no answer within {Limit.TotalSeconds:0} s";
+            return $"no response within {Limit.TotalSeconds:0} s";
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
             // Whatever it was, the next time may go well, and nobody else would tell of it.
-            return e.Message;
+            return ErrorText.Of(e);
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "opentelemetry.endpoint {Endpoint} does not take metrics: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot send metrics to opentelemetry.endpoint {Endpoint}: {Reason}")]
     private partial void LogRefused(string endpoint, string reason);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "opentelemetry.endpoint {Endpoint} takes metrics again")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "opentelemetry.endpoint {Endpoint} accepts metrics again")]
     private partial void LogAccepted(string endpoint);
 }

@@ -40,7 +40,7 @@ internal sealed class Origins(ApiContext api, AccessControl access)
             return isRead || !access.IsOpen || request.IsHttps || IsTrusted(request.Host.Host)
                 ? next(context)
                 : Reply.Text(context, StatusCodes.Status403Forbidden,
-                    $"a page may change this cluster under the name {request.Host.Host} only where restapi.authentication is set; open it by address");
+                    $"changes through the host name {request.Host.Host} need restapi.authentication. Set it, or open the console by IP address");
         }
         if (OfCluster(api.View.State).Contains(origin, StringComparer.OrdinalIgnoreCase))
         {
@@ -57,7 +57,7 @@ internal sealed class Origins(ApiContext api, AccessControl access)
         // What only reads is answered as ever; the browser keeps the answer from the page.
         return isRead
             ? next(context)
-            : Reply.Text(context, StatusCodes.Status403Forbidden, "a page of another site may not change this cluster");
+            : Reply.Text(context, StatusCodes.Status403Forbidden, "cross-origin requests may not change this cluster. Open the console at a node's own address");
     }
 
     private bool IsTrusted(string name) =>

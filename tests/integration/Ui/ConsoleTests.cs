@@ -21,16 +21,24 @@ public sealed class ConsoleTests
         await browser.UntilAsync("the page to show the primary, and both replicas with their lines",
             $"{Leader} === '{old.Name}' && document.querySelectorAll('#edges .flows').length === 2");
         await browser.UntilAsync("the quorum to be told, with the witness",
-            "document.querySelector('#columns .witness') && document.querySelector('#quorum').textContent.includes('1 more may fail. 4 of 4 report')");
+            "document.querySelector('#columns .witness') && document.querySelector('#quorum').textContent.includes('survives 1 more failure. 4 of 4 report')");
+
+        await browser.UntilAsync("both charts to have a value axis and a time axis", """
+            [...document.querySelectorAll('#trend figure')].filter(chart =>
+              /^[\d.]+ [kMG]B.*0 B(\/s)?$/.test(chart.querySelector('.axis.y').textContent)
+              && /^-15 min.*now$/.test(chart.querySelector('.axis.x').textContent)).length === 2
+            """);
+        await browser.UntilAsync("the event list", "document.querySelector('#events [data-key]')");
 
         (TestNode next, long shownAfterMs) = await FailOverAsync(cluster, browser, old);
         await browser.UntilAsync("the dead node to be grey", $"document.querySelector('#columns .absent')?.dataset.key === '{old.Name}'");
         await browser.UntilAsync("the quorum to be thin",
-            "document.querySelector('#quorum').textContent.includes('No further failure is survived. 3 of 4 report')");
+            "document.querySelector('#quorum').textContent.includes('One more failure loses the quorum. 3 of 4 report')");
         await Wait.UntilAsync("the page to ask a node that can check parameters", () =>
             browser.Requests.LastOrDefault(static url => url.EndsWith("/state", StringComparison.Ordinal)) is { } last
             && cluster.DataNodes.Any(node => node != old && last == node.ApiUrl + "/state"));
         await OpenStoryAsync(browser, old, next);
+        await FilterEventsAsync(browser, next);
         await BeTooLateAsync(cluster, browser, next);
 
         await ReturnAsync(cluster, browser, old);
@@ -157,7 +165,7 @@ public sealed class ConsoleTests
         await LoseFeedAsync(browser, old);
         await browser.EvaluateAsync("document.querySelector('[data-do=switchover]').click()");
         await browser.UntilAsync("the change feed to be named that would end",
-            "document.querySelector('#dialog').textContent.includes('The change feed of replication slot feed (database shop) ends if')");
+            "document.querySelector('#dialog').textContent.includes('Logical replication from slot feed (database shop) stops if')");
         Assert.True((bool)(await browser.EvaluateAsync("document.querySelector('#dialog .act').disabled"))!);
         await ConfirmAsync(browser, TestCluster.Scope, "a new disk");
         await browser.UntilAsync("the answer", "document.querySelector('#dialog .answer.good')?.textContent.startsWith('Successfully switched over to')");
@@ -244,6 +252,18 @@ public sealed class ConsoleTests
         await browser.PressAsync("Enter", 13, "\r");
         await browser.UntilAsync("the story to open",
             $"document.querySelector('#stories details[open] .story')?.innerText.includes('the lease of {old.Name} expired, and {next.Name} took over')");
+    }
+
+    /// <summary>The list keeps updating after the node that served the page has crashed.</summary>
+    private static async Task FilterEventsAsync(Browser browser, TestNode next)
+    {
+        const string Rows = "[...document.querySelectorAll('#events [data-key]')]";
+        string isPromotion = $"row => row.textContent.includes('{next.Name} became primary')";
+        await browser.UntilAsync("the promotion among other events", $"{Rows}.some({isPromotion}) && !{Rows}.every({isPromotion})");
+        await browser.UntilAsync("the newest event first", $"{Rows}.every((row, i, all) => !i || +row.dataset.key < +all[i - 1].dataset.key)");
+        await browser.EvaluateAsync("document.querySelector('#event-filter').focus()");
+        await browser.TypeAsync($"{next.Name} became PRIMARY");
+        await browser.UntilAsync("only the promotion", $"{Rows}.length > 0 && {Rows}.every({isPromotion})");
     }
 
     /// <summary>A form that was opened before somebody else changed the configuration.</summary>

@@ -11,7 +11,7 @@ public sealed class PhoneTests
 {
     private const int Width = 360;
 
-    /// <summary>What takes the most room: names as clouds give them, changes of another day, a slot with a long name, and a user who has to sign in.</summary>
+    /// <summary>What takes the most room: names as clouds give them, a slot with a long name, and a user who has to sign in.</summary>
     private const string Cloud = """
         {
           const real = window.fetch;
@@ -22,7 +22,6 @@ public sealed class PhoneTests
             return answer.status !== 200 ? answer
               : new Response((await answer.text()).replace(/\b(node|witness)\d\b/g, '$&.postgres.eu-central-1.compute.internal'), answer);
           };
-          Date.prototype.toDateString = Date.prototype.getTime;
         }
         """;
 
@@ -30,7 +29,7 @@ public sealed class PhoneTests
     private const string Faults = """
         (() => {
           const within = box => [...box.querySelectorAll('*')].filter(one => one.getBoundingClientRect().right > box.getBoundingClientRect().right + 1 && !one.closest('.wide'));
-          const wide = [document.scrollingElement, ...document.querySelectorAll('#dialog[open], #dialog .settings')].filter(box => box.scrollWidth > box.clientWidth + 1)
+          const wide = [document.scrollingElement, ...document.querySelectorAll('#events, #dialog[open], #dialog .settings')].filter(box => box.scrollWidth > box.clientWidth + 1)
             .flatMap(box => [`${box.tagName} has ${box.scrollWidth} in ${box.clientWidth}`, ...within(box).map(one => `wide: ${one.tagName} ${one.textContent.trim().slice(0, 40)}`)]);
 
           const channels = colour => colour.match(/[\d.]+/g).map(Number);
@@ -70,7 +69,7 @@ public sealed class PhoneTests
         await browser.OpenAsync(next.ApiUrl + "/ui/");
         await browser.UntilAsync("the page to show members and both changes, and to want a user",
             "document.querySelectorAll('#edges .flows').length === 2 && document.querySelectorAll('#stories summary').length > 1 "
-                + "&& document.querySelector('[data-do=signIn]')");
+                + "&& document.querySelector('#events [data-key]') && document.querySelector('[data-do=signIn]')");
         Assert.InRange((double)(await browser.EvaluateAsync("document.scrollingElement.clientWidth"))!, 1, Width);
         Assert.NotEqual(await BackgroundAsync(browser, "light"), await BackgroundAsync(browser, "dark"));
         await BeReadableAsync(browser, "the first view");

@@ -157,7 +157,7 @@ public sealed class ConfigEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         (int status, string text) = await api.SendAsync("PATCH", "/config", """{"standby_cluster":{"host":"10.0.0.9"}}""");
         Assert.Equal(400, status);
-        Assert.StartsWith("standby_cluster: not every node", text);
+        Assert.StartsWith("standby_cluster: some agents are too old", text);
         Assert.Equal((200, RecordedCluster.Config), await api.SendAsync("GET", "/config"));
     }
 

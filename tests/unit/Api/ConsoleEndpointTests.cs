@@ -44,7 +44,8 @@ public sealed partial class ConsoleEndpointTests
             foreach ((string method,
                 string path) in new[] { ("POST", "/restart"), ("POST", "/switchover"), ("PATCH", "/config"), ("DELETE", "/cluster"),
                     ("POST", "/config/check") })
-                Assert.Equal((403, "a page of another site may not change this cluster"), await api.SendAsync(method, path, "{}", ("Origin", origin)));
+                Assert.Equal((403, "cross-origin requests may not change this cluster. Open the console at a node's own address"),
+                    await api.SendAsync(method, path, "{}", ("Origin", origin)));
             (int status, string text, HttpResponseMessage read) = await api.SendForHeadersAsync("GET", "/cluster", null, ("Origin", origin));
             // As ever: it is the browser that keeps it from the page, as long as nothing allows it.
             Assert.Equal((200, text), await api.SendAsync("GET", "/cluster"));
@@ -79,7 +80,7 @@ public sealed partial class ConsoleEndpointTests
         await using (ApiFixture open = await ApiFixture.StartAsync())
         {
             (int status, string text) = await open.SendAsync("POST", "/restart", "{}", own);
-            Assert.Equal((403, "a page may change this cluster under the name pg.example.com only where restapi.authentication is set; open it by address"),
+            Assert.Equal((403, "changes through the host name pg.example.com need restapi.authentication. Set it, or open the console by IP address"),
                 (status, text));
             Assert.Equal(200, (await open.SendAsync("GET", "/cluster", null, own)).Status);
             Assert.Equal(200, (await open.SendAsync("POST", "/restart", "{}", ("Host", "localhost:8008"), ("Origin", "http://localhost:8008"))).Status);
@@ -155,7 +156,7 @@ public sealed partial class ConsoleEndpointTests
             new("node2", "127.0.0.1:7402", false, "", true, null)];
         JsonNode now = JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!["now"]!;
         Assert.Equal("NoQuorum", (string?)now["kind"]);
-        Assert.StartsWith("the Raft group has no quorum: 1 of 3 voters answer and 2 are needed", (string?)now["headline"]);
+        Assert.StartsWith("the Raft group has no quorum: 1 of 3 voters are reachable and 2 are needed", (string?)now["headline"]);
     }
 
     [Fact]
@@ -168,6 +169,18 @@ public sealed partial class ConsoleEndpointTests
         // On a busy machine there may be the next one by now.
         Assert.DoesNotContain(JsonNode.Parse((await api.SendAsync("GET", $"/ui/trend?since={first["unix_ms"]}")).Text)!["samples"]!.AsArray(),
             sample => (long)sample!["unix_ms"]! <= (long)first["unix_ms"]!);
+    }
+
+    [Fact]
+    public async Task The_event_list_has_the_latest_100_sentences_newest_first()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        for (int i = 1; i <= 101; i++) api.Node.Do(new PatchConfig($$"""{"max_timelines_history":{{i}}}""", 0));
+        JsonNode list = JsonNode.Parse((await api.SendAsync("GET", "/ui/events")).Text)!;
+        JsonArray events = list["events"]!.AsArray();
+        Assert.Equal(Enumerable.Range((int)list["last_id"]! - 99, 100).Reverse(), events.Select(static one => (int)one!["id"]!));
+        Assert.Equal(["id", "unix_ms", "rule", "sentence"], events[0]!.AsObject().Select(static field => field.Key));
+        Assert.Contains("\"max_timelines_history\":101", (string?)events[0]!["sentence"]);
     }
 
     [Fact]

@@ -58,7 +58,7 @@ public sealed class FailsafeEndpointTests
         (int status, string text) = await api.SendAsync("POST", "/failsafe",
             $$$"""{"name":"{{{api.Node.Cluster.Lease.Holder}}}","raft":{"ttl_ms":86400000,"epoch":"{{{api.Node.Cluster.Lease.Epoch}}}"}}""");
         Assert.Equal(500, status);
-        Assert.Contains("the ttl in force is", text);
+        Assert.Contains("exceeds the current ttl", text);
         Assert.Null(api.Node.Promise);
     }
 
@@ -92,7 +92,7 @@ public sealed class FailsafeEndpointTests
         Assert.Equal((412, $"the leader is {leader}, not nobody"), await api.SendAsync("POST", "/raft/expire", """{"leader":"nobody"}"""));
         Assert.Equal(412, (await api.SendAsync("POST", "/raft/expire", $$"""{"leader":"{{leader}}"}""")).Status);
         TestClusterOf(api).Silence(leader);
-        Assert.Equal((200, $"the lease of {leader} was taken from it"), await api.SendAsync("POST", "/raft/expire", $$"""{"leader":"{{leader}}"}"""));
+        Assert.Equal((200, $"the lease of {leader} was revoked"), await api.SendAsync("POST", "/raft/expire", $$"""{"leader":"{{leader}}"}"""));
         Assert.Null(api.Node.Cluster.State.Leader);
         Assert.Equal((412, "the cluster has no leader"), await api.SendAsync("POST", "/raft/expire", $$"""{"leader":"{{leader}}"}"""));
     }

@@ -30,7 +30,7 @@ public sealed class HandoverEndpointTests
     [InlineData("/switchover", """{"leder":5,"candidate":"node1"}""", 400, "Switchover could be performed only from a specific leader")]
     [InlineData("/failover", """{"candidate":"nobody","force":true}""", 412, "candidate does not exists")]
     [InlineData("/failover", """{"candidate":"node1","force":true}""", 400,
-        "Unknown field 'force'; known are leader, candidate, site, scheduled_at and accept_data_loss.")]
+        "Unknown field 'force'. The allowed fields are leader, candidate, site, scheduled_at and accept_data_loss.")]
     public async Task Recorded_refusals(string path, string body, int status, string text)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
@@ -68,8 +68,8 @@ public sealed class HandoverEndpointTests
 
     [Theory]
     [InlineData("{\"nofailover\":true}", "running", "nofailover")]
-    [InlineData("{}", "stopped", "does not run")]
-    [InlineData("{}", "lagging", "2097152 bytes behind")]
+    [InlineData("{}", "stopped", "is not running")]
+    [InlineData("{}", "lagging", "replication lag is 2097152 bytes")]
     public async Task A_candidate_that_cannot_take_over_is_refused_with_the_reason(string tags, string state, string part)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();

@@ -76,14 +76,14 @@ public sealed class ModeEndpointTests
         node.Do(new ExpireMember(new("node2"), node.Cluster.State.Members[new("node2")].LastTouchIndex));
         (int status, string text) = await api.SendAsync("POST", "/fence/node2", """{"seconds":60}""");
         Assert.Equal(202, status);
-        Assert.Contains("does not report", text);
+        Assert.Contains("is not reporting", text);
     }
 
     [Theory]
     [InlineData("/maintenance/nobody", "{}", 404, "nobody is not a member of the cluster.")]
     [InlineData("/maintenance/node1", """{"seconds":0}""", 400, "seconds must be a whole number from 1 to 315360000.")]
     [InlineData("/fence/node1", """{"seconds":"2h"}""", 400, "seconds must be a whole number from 1 to 315360000.")]
-    [InlineData("/fence/node1", """{"for":5}""", 400, "Unknown field 'for'; known is seconds.")]
+    [InlineData("/fence/node1", """{"for":5}""", 400, "Unknown field 'for'. The only allowed field is seconds.")]
     public async Task What_cannot_be_ordered_is_refused_by_name(string path, string body, int status, string text)
     {
         await using ApiFixture api = await ApiFixture.StartAsync(Node());

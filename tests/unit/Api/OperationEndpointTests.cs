@@ -19,7 +19,7 @@ public sealed class OperationEndpointTests
     [InlineData("""{"timeout":0}""", 400, "Timeout should be a positive number of seconds")]
     [InlineData("""{"restart_pending":"perhaps"}""", 400, "restart_pending must be a boolean.")]
     [InlineData("""{"restored":"perhaps"}""", 400, "restored must be a boolean.")]
-    [InlineData("""{"restored":true,"schedule":"2039-01-01T00:00:00Z"}""", 400, "restored data are taken at once; leave out the schedule.")]
+    [InlineData("""{"restored":true,"schedule":"2039-01-01T00:00:00Z"}""", 400, "A restart with restored data cannot be scheduled. Omit schedule.")]
     [InlineData("""{"schedule":"2020-01-01T00:00:00Z"}""", 422, "Cannot schedule restart in the past")]
     [InlineData("""{"schedule":"2039-01-01T00:00:00"}""", 400, "Timezone information is mandatory for the scheduled restart")]
     [InlineData("""{"role":"primary"}""", 503, "restart conditions are not satisfied")]

@@ -15,7 +15,7 @@ public sealed class RemovalEndpointTests
     [InlineData("""{"scope":1}""", 400, "scope must be text.")]
     [InlineData("""{"scope":"other"}""", 412, "This node belongs to the cluster lab.")]
     [InlineData(Lab, 409,
-        "node0 holds the lease of the leader. Pause the cluster, stop PostgreSQL and the agent of node0, and remove the cluster once the lease is over.")]
+        "node0 is still the leader. Pause the cluster, stop PostgreSQL and the agent of node0, and remove the cluster once the lease has expired.")]
     public async Task Refusals_change_nothing(string body, int status, string text)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();

@@ -82,7 +82,7 @@ public sealed class SecurityTests : IDisposable
             // What nodes of former versions send, whether it is the right one or not.
             (status, text) = await api.SendAsync(method, path, body, ("Authorization", "Bearer 0123"));
             Assert.Equal(401, status);
-            Assert.Contains("upgrade", text);
+            Assert.Contains("Upgrade", text);
         }
         Assert.Empty(api.Node.Operations);
         foreach ((string method, string path, string? body) in changes)

@@ -46,9 +46,9 @@ public sealed class SlotEndpointTests
     [Theory]
     [InlineData("mine", 200, "restarted successfully")]
     [InlineData("node1", 409, "The replication slot node1 of node0 is in use: stop its consumer first.")]
-    [InlineData("node2", 409, "The replication slot node2 of node0 would be made again for node2: remove that member, or set use_slots or member_slots_ttl.")]
+    [InlineData("node2", 409, "The replication slot node2 of node0 would be re-created for node2: remove that member, or change use_slots or member_slots_ttl.")]
     [InlineData("archive", 409,
-        "The replication slot archive of node0 would be made again, because the section slots of the dynamic configuration has it: take it out there.")]
+        "The replication slot archive of node0 would be re-created, because it is a permanent slot: remove it from the slots section with patroni-raft edit-config.")]
     [InlineData("far", 404, "node0 has no replication slot 'far'.")]
     public async Task One_that_nobody_needs_can_be_dropped(string name, int status, string text)
     {

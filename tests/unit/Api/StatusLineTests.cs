@@ -33,7 +33,7 @@ public sealed class StatusLineTests
             StatusLine.Of(primary with { Rule = NodeRule.All["leader.checkpoint"], Reason = "the first checkpoint is awaited" }));
         Assert.Equal("primary, timeline 1: no space",
             StatusLine.Of(primary with { Report = primary.Report with { Note = "another", DiskTrouble = "no space" } }));
-        Assert.Equal("primary, timeline 1: removed from its group", StatusLine.Of(primary with { IsRemoved = true }));
+        Assert.Equal("primary, timeline 1: removed from the Raft group", StatusLine.Of(primary with { IsRemoved = true }));
     }
 
     [Fact]

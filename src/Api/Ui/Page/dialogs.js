@@ -22,7 +22,7 @@ function confirmation(name, label, run) {
     typed.value = '';
     button.disabled = true;
     answer.className = 'answer';
-    answer.textContent = 'Asked …';
+    answer.textContent = 'Waiting for the response …';
     try {
       const { status, text } = await run(reason.value.trim());
       const isDone = status >= 200 && status < 300;
@@ -31,7 +31,7 @@ function confirmation(name, label, run) {
       if (status === 401) account = { is: 'wanted', header: null, why: text };
     } catch {
       answer.classList.add('bad');
-      answer.textContent = 'No answer came. Look at the members before you ask again: it may have happened.';
+      answer.textContent = 'The node did not respond, but the action may have been performed. Check the members before you retry.';
     }
   };
   button.addEventListener('click', act);
@@ -41,15 +41,15 @@ function confirmation(name, label, run) {
 
 function signIn() {
   const answer = el('p.answer', { role: 'status' }), user = el('input', { name: 'username', autocomplete: 'username', required: true }), password = el('input', { type: 'password', autocomplete: 'current-password' });
-  openDialog('Sign in', el('p', null, 'The user of ', el('code', null, 'restapi.authentication'), '. It is kept in this page only, until you close it.'),
+  openDialog('Sign in', el('p', null, 'Enter the credentials of ', el('code', null, 'restapi.authentication'), '. The console forgets them when you close the page.'),
     el('label.row', null, 'User', user), el('label.row', null, 'Password', password), el('p', null, el('button.act', null, 'Sign in')), answer);
   dialog.querySelector('form').addEventListener('submit', async () => {
     const given = 'Basic ' + btoa(String.fromCharCode(...new TextEncoder().encode(`${user.value}:${password.value}`)));
-    answer.textContent = 'Asked …';
+    answer.textContent = 'Waiting for the response …';
     if ((await learnRights(given)).is === 'given') { dialog.close(); showTools(); }
     else {
       answer.className = 'answer bad';
-      answer.textContent = account.why || 'The node did not answer.';
+      answer.textContent = account.why || 'The node did not respond.';
     }
   });
 }
@@ -57,9 +57,9 @@ function signIn() {
 /** Who could take over, and how much of the WAL each one lacks. */
 function candidates(except, pick) {
   const rows = seen.explain.takeover.filter(one => one.name !== except);
-  if (!rows.length) return el('p.bad', null, 'Nobody else has the data.');
+  if (!rows.length) return el('p.bad', null, 'No other member has a copy of the data.');
   return el('div.wide', null, el('table', null,
-    el('thead', null, el('tr', null, pick && el('th', null, ''), ['member', 'could take over', 'behind'].map(title => el('th', null, title)))),
+    el('thead', null, el('tr', null, pick && el('th', null, ''), ['member', 'can take over', 'lag'].map(title => el('th', null, title)))),
     el('tbody', null, rows.map(one => el(`tr${one.fit ? '' : '.dim'}`, null,
       pick && el('td', null, el('input', { type: 'radio', name: 'candidate', value: one.name, 'aria-label': one.name, disabled: !one.fit && pick === 'fit' })),
       el('td', null, one.name), el('td', null, one.fit ? one.synchronous ? 'yes, synchronous' : 'yes' : `no: ${one.reason}`), el('td.number', null, one.lag === null ? '-' : bytes(one.lag)))))));
@@ -74,12 +74,12 @@ function workOf(name) {
   read('patroni', { base: baseOf(one), patience: 5000 }).then(({ raft }) => {
     const open = raft.transactions ?? {}, sync = raft.sync ?? {};
     list.append(...nodesOf([
-      raft.archive_waiting && `${raft.archive_waiting} WAL files wait for archive_command; what is left of them is archived before ${name} follows the new primary.`,
+      raft.archive_waiting && `${raft.archive_waiting} WAL files are waiting for archive_command. The remaining files are archived before ${name} follows the new primary.`,
       open.oldest_seconds && `A transaction has been open for ${duration(open.oldest_seconds * 1000)} and would be rolled back (${open.oldest}).`,
-      open.prepared && `${open.prepared} prepared transaction${open.prepared > 1 ? 's go' : ' goes'} on to the new primary with all locks.`,
-      sync.degraded_since && `There are fewer synchronous standbys than wanted: ${sync.confirmed} of ${sync.wanted}.`,
+      open.prepared && `${open.prepared} prepared transaction${open.prepared > 1 ? 's move' : ' moves'} to the new primary with all locks.`,
+      sync.degraded_since && `There are fewer synchronous standbys than configured: ${sync.confirmed} of ${sync.wanted}.`,
     ].map(text => text && el('li.note', null, text))));
-  }).catch(() => list.append(el('li.note', null, `${name} does not tell what it is doing.`)));
+  }).catch(() => list.append(el('li.note', null, `Cannot read the status of ${name}, so open transactions and WAL archiving were not checked.`)));
   lostFeeds(one).then(texts => list.append(...texts.map(text => el('li.note', null, text))));
   return list;
 }
@@ -89,13 +89,13 @@ async function lostFeeds(primary) {
   const fit = seen.cluster.members.filter(one => seen.explain.takeover.some(other => other.fit && other.name === one.name));
   const slotsOf = one => read('slots', { base: baseOf(one), patience: 5000 }).then(({ slots }) => slots, () => null);
   const [feeds, ...copies] = await Promise.all([primary, ...fit].map(slotsOf));
-  if (!feeds) return [`${primary.name} does not tell its slots: whether a change feed would end is not known.`];
+  if (!feeds) return [`Cannot read the replication slots of ${primary.name}, so logical replication was not checked.`];
   return fit.flatMap(({ name }, i) => copies[i] ? [
     ...feeds.filter(feed => feed.type === 'logical' && !copies[i].some(slot => slot.type === 'logical' && slot.name === feed.name))
-      .map(feed => `The change feed of replication slot ${feed.name} (database ${feed.database}) ends if ${name} takes over: that slot is not there.`),
+      .map(feed => `Logical replication from slot ${feed.name} (database ${feed.database}) stops if ${name} takes over, because ${name} does not have the slot.`),
     ...copies[i].filter(slot => slot.ready === false).map(slot => slot.type === 'logical'
-      ? `The change feed of replication slot ${slot.name} (database ${slot.database}) may end or lack changes if ${name} takes over: ${slot.note}.`
-      : `The consumer of replication slot ${slot.name} gets an error if ${name} takes over: it has not come yet to where the copy there begins.`),
+      ? `Logical replication from slot ${slot.name} (database ${slot.database}) may stop or miss changes if ${name} takes over: ${slot.note}.`
+      : `The consumer of replication slot ${slot.name} gets an error if ${name} takes over: the consumer has not reached the position of the slot on ${name} yet.`),
   ] : []);
 }
 
@@ -105,10 +105,10 @@ const mayLackCommits = name => !!seen.state.sync.leader && name !== seen.state.s
 /** Nobody leads: the member that is chosen here is promoted. One that may lack acknowledged commits only with a further word. */
 function failover() {
   const accepts = el('input', { type: 'checkbox', name: 'loss' });
-  const loss = el('p', { hidden: true }, el('label', null, accepts, ' It is outside of the synchronous set. Promote it although commits may be lost that were acknowledged.'));
+  const loss = el('p', { hidden: true }, el('label', null, accepts, ' This member is not a synchronous standby. Promote it, and accept that acknowledged commits may be lost.'));
   const choice = el('div', { change: () => { loss.hidden = !mayLackCommits(chosen()); accepts.checked = false; } }, candidates(null, 'any'));
-  openDialog('Failover', el('p', null, 'Nobody leads. The member that you choose is promoted as it is: what it is behind, and what the old primary wrote after its last report, is lost. One that missed the last promotion is refused.'), choice, loss,
-    confirmation(seen.cluster.scope, 'Promote it', reason => chosen() ? ask('failover', { method: 'POST', reason, body: { candidate: chosen(), ...(accepts.checked && { accept_data_loss: true }) }, patience: 90000 })
+  openDialog('Failover', el('p', null, 'The cluster has no leader. Commits that the chosen member has not received will be lost. The loss can exceed the lag shown here. A member that missed the last promotion is not eligible.'), choice, loss,
+    confirmation(seen.cluster.scope, 'Promote', reason => chosen() ? ask('failover', { method: 'POST', reason, body: { candidate: chosen(), ...(accepts.checked && { accept_data_loss: true }) }, patience: 90000 })
       : { status: 400, text: 'Choose a member first.' }));
 }
 
@@ -118,17 +118,17 @@ const followsSite = () => seen.cluster.members.some(one => one.role === 'standby
 function switchover() {
   const { cluster, state } = seen;
   if (!state.leader) return failover();
-  openDialog('Switchover', el('p', null, followsSite() ? `Another member follows the other site from now on. Nobody is promoted, and nothing is written here. Sessions on ${state.leader} end.`
-    : `${state.leader} stops cleanly, and its successor goes on with all of its WAL: nothing is lost. Sessions on ${state.leader} end, and writes wait for about as long as it takes to stop.`),
-    candidates(null, 'fit'), el('p.dim', null, 'Without a choice the best one takes over.'), workOf(state.leader),
+  openDialog('Switchover', el('p', null, followsSite() ? `Another member becomes standby leader. The cluster stays read-only. Sessions on ${state.leader} are disconnected.`
+    : `${state.leader} stops cleanly, and a replica takes over without data loss. Sessions on ${state.leader} are disconnected. Writes are unavailable until the promotion.`),
+    candidates(null, 'fit'), el('p.dim', null, 'If you select no member, the best candidate takes over.'), workOf(state.leader),
     confirmation(cluster.scope, `Switch over from ${state.leader}`, reason => ask('switchover', { method: 'POST', reason, body: { leader: state.leader, ...(chosen() && { candidate: chosen() }) }, patience: 90000 })));
 }
 
 function pause() {
   const { cluster } = seen, paused = !!cluster.pause;
   openDialog(paused ? 'Resume' : 'Pause',
-    paused ? el('p', null, 'The cluster looks after itself again: a primary that is lost is replaced.')
-      : [el('p', null, 'Until somebody resumes it, nobody takes over from a primary that is lost. PostgreSQL goes on, and may be stopped and started by hand.'), el('p', null, 'Who could take over now, and would not:'), candidates()],
+    paused ? el('p', null, 'Resuming the cluster enables automatic failover again.')
+      : [el('p', null, 'Automatic failover is disabled until you resume the cluster. PostgreSQL keeps running, and you can stop and start it manually.'), el('p', null, 'These replicas will not be promoted automatically:'), candidates()],
     confirmation(cluster.scope, paused ? 'Resume' : 'Pause', async reason => {
       const answer = await ask('config', { method: 'PATCH', reason, body: { pause: paused ? null : true }, patience: 30000 });
       return answer.status === 200 ? { status: 200, text: paused ? 'The cluster is resumed.' : 'The cluster is paused.' } : answer;
@@ -142,10 +142,10 @@ function member(name) {
   const facts = [['role', roles[one.role] ?? one.role], ['state', one.state], ['address', one.host && `${one.host}:${one.port}`], ['API', one.api_url], ['timeline', one.timeline], ['received', one.receive_lsn], ['replayed', one.replay_lsn],
     ['PostgreSQL', report.server_version ? `${Math.floor(report.server_version / 10000)}.${report.server_version % 10000}` : ''], ['agent', report.agent_version], ['tags', one.tags && JSON.stringify(one.tags)],
     ['restart pending', one.pending_restart_reason && Object.entries(one.pending_restart_reason).map(([setting, change]) => `${setting}: ${change.old_value} → ${change.new_value}`).join(', ')],
-    ['restart scheduled', one.scheduled_restart?.schedule], ['ordered', ordersOf(one).join('; ')], ['job', one.raft?.job], ...problemsOf(one).map(problem => ['problem', problemText(problem)])];
+    ['restart scheduled', one.scheduled_restart?.schedule], ['operator action', ordersOf(one).join('; ')], ['job', one.raft?.job], ...problemsOf(one).map(problem => ['problem', problemText(problem)])];
   openDialog(name, el('table.facts', null, el('tbody', null, facts.filter(([, value]) => value).map(([title, value]) => el('tr', null, el('th', null, title), el('td', null, value))))),
     mayChange() && one.state !== 'absent' && el('p.choices', null, el('button', { type: 'button', click: () => restart(one) }, 'Restart PostgreSQL …'),
-      !isLeader(one) && el('button', { type: 'button', click: () => reinitialize(one) }, 'Clone it anew …')));
+      !isLeader(one) && el('button', { type: 'button', click: () => reinitialize(one) }, 'Re-clone …')));
 }
 
 const ownUrl = one => one.api_url.replace(/patroni$/, '');
@@ -158,20 +158,20 @@ async function askMember(one, path, reason) {
   // Nothing has happened when this fails, which nobody could say of the request itself.
   const isReached = await read('patroni', { base, patience: 5000 }).then(() => true, () => false);
   return isReached ? ask(path, { method: 'POST', body: {}, reason, base, patience: 600000 })
-    : { status: 0, text: `This page does not get through to ${one.name}. Open its own console: ${ownUrl(one)}ui/` };
+    : { status: 0, text: `The browser cannot reach ${one.name}. Open its own console: ${ownUrl(one)}ui/` };
 }
 
 function restart(one) {
   const below = seen.cluster.members.filter(other => !isLeader(other) && upstreamOf(other, seen.cluster.members)?.name === one.name).map(other => other.name);
   openDialog(`Restart ${one.name}`,
-    isLeader(one) ? [el('p', null, followsSite() ? 'All sessions end, and nothing comes from the other site until PostgreSQL is back. If it does not come back, one of these takes over:'
-      : 'Writes wait until PostgreSQL is back, and all sessions end. A switchover before it interrupts them for less time. If it does not come back, one of these takes over:'), candidates(one.name)]
-      : el('p', null, `Sessions on ${one.name} end. Writes go on${/sync|quorum/.test(one.role) ? ', but commits wait for it until another standby has its place' : ''}.`),
-    below.length > 0 && el('p', null, `${below.join(', ')} ${below.length > 1 ? 'stream' : 'streams'} from it and will wait.`),
+    isLeader(one) ? [el('p', null, followsSite() ? 'All sessions are disconnected, and replication from the remote primary stops until PostgreSQL is back. If the start fails, an eligible replica takes over:'
+      : 'All sessions are disconnected, and writes are unavailable until PostgreSQL is back. For a shorter outage, switch over first. If the start fails, an eligible replica takes over:'), candidates(one.name)]
+      : el('p', null, `Sessions on ${one.name} are disconnected. The primary keeps accepting writes${/sync|quorum/.test(one.role) ? ', but commits may wait until this synchronous standby is replaced' : ''}.`),
+    below.length > 0 && el('p', null, `${below.join(', ')} ${below.length > 1 ? 'stream' : 'streams'} from ${one.name}, so replication is interrupted.`),
     confirmation(one.name, 'Restart', reason => askMember(one, 'restart', reason)));
 }
 
 function reinitialize(one) {
-  openDialog(`Clone ${one.name} anew`, el('p', null, `The data directory of ${one.name} is thrown away and copied again. Until that is done it cannot take over; these could:`), candidates(one.name),
-    confirmation(one.name, 'Throw its data away and clone', reason => askMember(one, 'reinitialize', reason)));
+  openDialog(`Re-clone ${one.name}`, el('p', null, `The data directory of ${one.name} will be deleted and replaced with a new copy. ${one.name} cannot take over until the copy is complete. Other replicas:`), candidates(one.name),
+    confirmation(one.name, 'Delete the data and re-clone', reason => askMember(one, 'reinitialize', reason)));
 }

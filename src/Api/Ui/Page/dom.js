@@ -67,11 +67,11 @@ function duration(ms) {
   return `${Math.floor(s / 86400)} d ${Math.floor(s % 86400 / 3600)} h`;
 }
 
-/** Two digits of everything: local time, with the day when it is not today. */
+/** A time as the agent prints it: 2026-12-27 19:50:25 UTC. With exact, only the time of day, with milliseconds. */
 function clock(unixMs, exact = false) {
-  const at = new Date(unixMs), two = number => String(number).padStart(2, '0');
-  const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}${exact ? '.' + String(at.getMilliseconds()).padStart(3, '0') : ''}`;
-  return exact || at.toDateString() === new Date().toDateString() ? time : `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${time}`;
+  const iso = new Date(unixMs).toJSON();
+  if (!iso) return 'an invalid time';
+  return `${exact ? iso.slice(11, 23) : iso.slice(0, 19).replace('T', ' ')} UTC`;
 }
 
 const listed = words => words.length > 1 ? `${words.slice(0, -1).join(', ')} and ${words.at(-1)}` : words.join('');

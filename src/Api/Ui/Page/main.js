@@ -43,7 +43,7 @@ let told = null, origin = null;
 
 function draw() {
   const { cluster, state, explain } = seen;
-  document.title = `${state.leader ?? 'nobody'} leads ${cluster.scope}`;
+  document.title = `${cluster.scope}: ${state.leader ? `leader ${state.leader}` : 'no leader'}`;
   show(byId('cluster'), cluster.scope);
   showHeadline(seen);
   showTopology(seen);
@@ -52,11 +52,12 @@ function draw() {
   // They are long, and only the time that the present leader has led for changes by itself.
   if (told !== explain.changes || turns % 15 === 0) showStories(seen);
   told = explain.changes;
+  refreshEvents(seen);
   showNotices(seen);
   showTools();
   origin ??= seen.self;
-  show(byId('source'), `Seen by ${seen.self} at ${clock(Date.now())}${seen.self === origin ? '' : `; the page came from ${origin}`}. `,
-    el('details', { 'data-key': 'why' }, el('summary', null, 'What it says about now'), el('ul', null, explain.now.reasons.map(reason => el('li', null, reason)))));
+  show(byId('source'), `Reported by ${seen.self} at ${clock(Date.now())}${seen.self === origin ? '' : `; the page came from ${origin}`}. `,
+    el('details', { 'data-key': 'why' }, el('summary', null, 'Details of the current state'), el('ul', null, explain.now.reasons.map(reason => el('li', null, reason)))));
 }
 
 /** The one sentence for whoever has just been woken: who takes writes, and what would happen if that one died now. */
@@ -65,16 +66,16 @@ function showHeadline(seen) {
   const silent = cluster.members.filter(one => isSilent(one, seen)).map(one => one.name), troubled = cluster.members.filter(one => problemsOf(one).length).map(one => one.name);
   const fit = explain.takeover.filter(one => one.fit && !silent.includes(one.name)).map(one => one.name);
   const failure = explain.now.kind !== 'Led' || explain.now.failover ? explain.now.headline
-    : isLate(seen) ? `${state.leader} does not renew its lease. When it is over, another takes over.`
+    : isLate(seen) ? `${state.leader} is not renewing its lease. A leader election starts when the lease expires.`
     : leader && !['running', 'streaming', 'in archive recovery'].includes(leader.state) ? `${leader.name} holds the lease, but its state is "${leader.state}".`
     : leader && problemsOf(leader).find(problem => ['primary.stalled', 'sync.blocked'].includes(problem.code))?.message;
   const isWhole = fit.length > 0 && !cluster.pause && !silent.length && !troubled.length && cluster.members.every(one => ['running', 'streaming'].includes(one.state)) && quorumOf(seen).spare > 0;
   byId('headline').className = failure ? 'bad' : isWhole ? 'good' : 'warn';
   show(byId('headline'), failure || [
     `${state.leader} is ${leader?.role === 'standby_leader' ? 'standby leader' : 'primary'}.`,
-    silent.length > 0 && `${listed(silent)} ${silent.length > 1 ? 'do' : 'does'} not report.`,
+    silent.length > 0 && `${listed(silent)} ${silent.length > 1 ? 'are' : 'is'} not reporting.`,
     troubled.length > 0 && `${listed(troubled)} ${troubled.length > 1 ? 'have problems' : 'has a problem'}.`,
-    cluster.pause ? 'Nobody takes over while the cluster is paused.' : fit.length ? `${listed(fit)} could take over.` : 'Nobody could take over.',
+    cluster.pause ? 'There is no automatic failover while the cluster is paused.' : fit.length ? `${listed(fit)} can take over.` : 'No replica can take over.',
   ].filter(Boolean).join(' '));
 }
 
@@ -82,9 +83,9 @@ function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
-    cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: a primary that is lost is not replaced.'),
+    cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     (cluster.raft?.warnings ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
-    planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${planned.at}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),
+    planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${clock(Date.parse(planned.at))}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),
     waiting.length > 0 && el('p.notice', { 'data-key': 'restart' }, `${waiting.join(', ')} ${waiting.length > 1 ? 'need' : 'needs'} a restart for the configuration to take effect.`));
 }
 
@@ -129,7 +130,7 @@ while (true) {
     } catch (error) {
       // A picture that stands still would lie.
       document.body.classList.add('stale');
-      show(byId('headline'), 'This page cannot show what the node says. Reload it.');
+      show(byId('headline'), 'The console cannot display the response of the node. Reload the page.');
       reportError(error);
     }
     listen();
@@ -144,7 +145,7 @@ while (true) {
     continue;
   } else {
     // A page may not ask every node that a person can open: one that wants a client certificate, or has an IPv6 address.
-    show(byId('headline'), seen.cluster ? 'No node answers. What is shown is the past; asking again.' : 'This node does not answer yet; asking again.',
+    show(byId('headline'), seen.cluster ? 'No node is reachable, so this page is out of date. Retrying.' : 'This node is not responding yet. Retrying.',
       others.filter(url => url !== at).map(url => [' ', el('a', { href: `${url}ui/`, 'data-key': url }, new URL(url).host)]));
   }
   const rest = news ? 50 : Math.max(100, (document.hidden ? 5000 : 1000) - (performance.now() - begun));

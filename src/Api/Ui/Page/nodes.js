@@ -41,7 +41,7 @@ async function learnRights(header = account.header) {
       : answer.status === 403 ? { is: 'refused', header: null, why: answer.text }
       : { is: header ? 'given' : 'none', header, why: '' };
   } catch {
-    account = { is: 'unknown', header: null, why: 'The node did not answer.' };
+    account = { is: 'unknown', header: null, why: 'The node did not respond.' };
   }
   return account;
 }

@@ -7,7 +7,7 @@ async function settings() {
     if (config.status !== 200) openDialog('Configuration', el('p.bad', null, config.text));
     else new SettingsForm(schema, config.json(), config.version).open();
   } catch {
-    openDialog('Configuration', el('p.bad', null, 'The node did not answer.'));
+    openDialog('Configuration', el('p.bad', null, 'The node did not respond.'));
   }
 }
 
@@ -103,7 +103,7 @@ class SettingsForm {
     if (text === '') return null;
     if (isSwitch(setting) && /^(on|off)$/.test(text)) return text === 'on';
     if (structured.has(setting.type)) {
-      try { return JSON.parse(text); } catch (error) { throw new Error(`${path.join('.')}: ${error.message}`); }
+      try { return JSON.parse(text); } catch { throw new Error(`${path.join('.')}: the value is not valid JSON. Check the quotes, commas and brackets.`); }
     }
     return setting.type !== 'text' && /^-?(0|[1-9]\d{0,14})(\.\d+)?$/.test(text) ? Number(text) : text;
   }
@@ -125,10 +125,10 @@ class SettingsForm {
       if (!Object.keys(patch).length) return this.tell('', 'Nothing was edited.');
       const answer = await ask(path, { method, body: patch, version: this.version, reason: this.reason.value.trim(), patience: 30000 });
       if (answer.status === 200) accepted(answer);
-      else if (answer.status === 412) this.tell('bad', `Somebody else was quicker. ${answer.text} [412]`, this.readAgain());
+      else if (answer.status === 412) this.tell('bad', `The configuration was changed after you opened this form. ${answer.text} [412]`, this.readAgain());
       else this.tell('bad', ...answer.text.split('; ').map(line => el('p', null, line)), `[${answer.status}]`);
     } catch (error) {
-      this.tell('bad', error.name === 'TypeError' || error.name === 'TimeoutError' ? 'No answer came.' : error.message);
+      this.tell('bad', error.name === 'TypeError' || error.name === 'TimeoutError' ? 'The node did not respond. Check the current configuration before you retry.' : error.message);
     }
   }
 
@@ -136,7 +136,7 @@ class SettingsForm {
     return this.send('config/check', 'POST', answer => {
       const before = new Map(leaves(this.config)), after = new Map(leaves(answer.json()));
       const changed = [...new Set([...before.keys(), ...after.keys()])].filter(key => before.get(key) !== after.get(key)).sort();
-      this.tell('', !changed.length && 'The cluster would take it, and nothing would change.', changed.length > 0 && el('table.diff', null, el('tbody', null, changed.map(key => el('tr', null,
+      this.tell('', !changed.length && 'The edits are valid, but change nothing.', changed.length > 0 && el('table.diff', null, el('tbody', null, changed.map(key => el('tr', null,
         el('th', null, key), el('td', null, el('del', null, before.get(key) ?? 'default')), el('td', null, el('ins', null, after.get(key) ?? 'default')))))), answer.notes && el('p', null, answer.notes));
       this.apply.disabled = !changed.length;
     });
@@ -149,19 +149,19 @@ class SettingsForm {
       this.reason.value = '';
       this.open();
       this.rows.scrollTop = rows;
-      this.tell('good', `The cluster has it: version ${this.number()}.`, answer.notes && el('p', null, answer.notes));
+      this.tell('good', `Saved as version ${this.number()}.`, answer.notes && el('p', null, answer.notes));
     });
   }
 
   readAgain() {
-    return el('button', { type: 'button', click: () => this.again() }, 'Read it again, keep my edits');
+    return el('button', { type: 'button', click: () => this.again() }, 'Reload and keep my edits');
   }
 
   /** The newer configuration, with what was edited here laid over it. */
   async again() {
     const edits = this.fields.filter(one => one.field.value !== one.before).map(one => ({ path: one.path, value: one.field.value }));
     const config = await ask('config').catch(() => null);
-    if (config?.status !== 200) return this.tell('bad', config ? `${config.text} [${config.status}] ` : 'No answer came. ', this.readAgain());
+    if (config?.status !== 200) return this.tell('bad', config ? `${config.text} [${config.status}] ` : 'The node did not respond. ', this.readAgain());
     Object.assign(this, { config: config.json(), version: config.version, fields: [] });
     this.open();
     const lost = [];
@@ -174,7 +174,7 @@ class SettingsForm {
       if ((one?.field.value ?? '') !== value) lost.push(`${name}: ${value}`);
     }
     this.edited();
-    this.tell(lost.length ? 'bad' : '', `This is version ${this.number()}; ${lost.length ? `these edits have no place in it: ${lost.join('; ')}` : 'your edits are still here.'}`);
+    this.tell(lost.length ? 'bad' : '', `This is version ${this.number()}; ${lost.length ? `these edits could not be kept: ${lost.join('; ')}` : 'your edits are still here.'}`);
   }
 
   tell(kind, ...what) {

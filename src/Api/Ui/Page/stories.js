@@ -1,13 +1,13 @@
 // Every change of leadership that the log still tells, newest first: how long each phase took, and on a click the whole story.
 
 const phases = [
-  ['request_to_vacancy_ms', 'the old primary stops', 'p0'], ['last_renewal_to_vacancy_ms', 'its lease runs out', 'p0'], ['vacancy_to_first_stand_ms', 'noticed', 'p1'],
+  ['request_to_vacancy_ms', 'shutdown of the old primary', 'p0'], ['last_renewal_to_vacancy_ms', 'wait for lease expiry', 'p0'], ['vacancy_to_first_stand_ms', 'first candidate', 'p1'],
   ['first_stand_to_elected_ms', 'election', 'p2'], ['elected_to_promoted_ms', 'promotion', 'p3'],
 ];
 const causes = {
-  LeaseExpired: 'lease ran out', Switchover: 'switchover', Failover: 'failover by hand', Shutdown: 'shut down', PromotionFailed: 'promotion failed', StartFailed: 'did not start',
-  DiskTrouble: 'disk trouble', StandbysDetached: 'standbys disconnected', Adopted: 'data adopted', DataReverted: 'data went back in time',
-  Stalled: 'primary stalled',
+  LeaseExpired: 'lease expired', Switchover: 'switchover', Failover: 'manual failover', Shutdown: 'shut down', PromotionFailed: 'promotion failed', StartFailed: 'did not start',
+  DiskTrouble: 'disk problem', StandbysDetached: 'standbys disconnected', Adopted: 'data adopted', DataReverted: 'data went back in time',
+  Stalled: 'leader stalled', Fenced: 'manual fence',
 };
 
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);
@@ -15,19 +15,19 @@ const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.un
 function showStories({ explain }) {
   const stories = explain.changes, startOf = story => story.steps[0]?.unix_ms ?? 0;
   const lengthOf = story => phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), longest = Math.max(1, ...stories.map(lengthOf));
-  show(byId('legend'), stories.length ? [['p0', 'old primary ends'], ['p1', 'noticed'], ['p2', 'election'], ['p3', 'promotion']].map(([kind, text]) => el(`span.key.${kind}`, null, text)) : 'Nothing has happened yet.');
+  show(byId('legend'), stories.length ? [['p0', 'shutdown or lease expiry'], ['p1', 'first candidate'], ['p2', 'election'], ['p3', 'promotion']].map(([kind, text]) => el(`span.key.${kind}`, null, text)) : 'No leader changes yet.');
   show(byId('reigns'), stories.length > 1 && band(stories.map(story => ({ story, from: startOf(story), won: startOf(story) + lengthOf(story) }))));
   show(byId('stories'), stories.map((story, i) => {
     const led = duration(Math.max(0, (i ? startOf(stories[i - 1]) : Date.now()) - startOf(story) - lengthOf(story)));
-    const reign = !story.to ? i ? 'nobody was elected' : 'nobody is elected yet' : i ? `${story.to} led for ${led}` : `${story.to} has led for ${led}`;
+    const reign = !story.to ? i ? 'no leader was elected' : 'no leader is elected yet' : `${story.to} ${i ? 'was' : 'has been'} leader for ${led}`;
     return el('li', { 'data-key': keyOf(story) },
       el('details', null,
         el('summary', null,
           el('time', { datetime: new Date(startOf(story)).toISOString() }, clock(startOf(story))),
-          el('span.who', null, story.from && `${story.from} → `, el('strong', null, story.to ?? 'nobody yet')),
+          el('span.who', null, story.from && `${story.from} → `, el('strong', null, story.to ?? 'no leader')),
           el('span.cause', null, story.cause ? causes[story.cause] ?? story.cause : 'new cluster'),
           bar(story, longest),
-          el('span.gap', null, story.phases.without_primary_ms != null ? `${duration(story.phases.without_primary_ms)} without a primary` : story.from ? '' : 'first leader')),
+          el('span.gap', null, story.phases.without_primary_ms != null ? `${duration(story.phases.without_primary_ms)} without a primary${story.outage_note ? ', plus the stall' : ''}` : story.from ? '' : 'first leader')),
         story.steps.length ? tell(story) : null),
       el('p.reign', null, reign));
   }));
@@ -36,14 +36,14 @@ function showStories({ explain }) {
 /** Who led when, to scale; the list below has the same for the keyboard. */
 function band(reigns) {
   const end = Date.now(), begin = Math.min(reigns.at(-1).from, end - 1), at = ms => Math.max(0, Math.min(100, (ms - begin) / (end - begin) * 100));
-  return el('svg', { width: '100%', height: 24, 'aria-hidden': true }, reigns.map(({ story, from, won }, i) => {
+  return [el('svg', { width: '100%', height: 24, 'aria-hidden': true }, reigns.map(({ story, from, won }, i) => {
     const until = i ? reigns[i - 1].from : end, wide = at(until) - at(won);
     return [
       story.to && el(`svg.reign${i ? '' : '.now'}`, { x: `${at(won).toFixed(3)}%`, width: `${wide.toFixed(3)}%`, height: 24, 'data-do': 'story', 'data-name': keyOf(story) },
         el('title', null, `${story.to}, ${duration(Math.max(0, until - won))}`), el('rect', { width: '100%', height: 24 }), wide > 1.2 * story.to.length && el('text', { x: 7, y: 16 }, story.to)),
       story.from && el('rect.gap', { x: `${at(from).toFixed(3)}%`, width: `${Math.max(0.2, at(won) - at(from)).toFixed(3)}%`, height: 24 }),
     ];
-  }));
+  })), axis('x', [clock(begin), 'now'])];
 }
 
 function bar(story, longest) {
@@ -64,16 +64,17 @@ function tell(story) {
   const times = [...phases, ['promoted_to_checkpointed_ms', 'promotion to the first checkpoint'], ['promoted_to_all_streaming_ms', 'promotion until all members stream'], ['without_primary_ms', 'without a primary, at most']];
   return el('div.story', null,
     el('p', null, story.headline),
-    !story.complete && el('p.dim', null, 'Earlier events of this change are no longer kept.'),
+    !story.complete && el('p.dim', null, 'The event log no longer contains the first events of this change.'),
     part('What happened', el('table.steps', null, el('tbody', null, story.steps.map(step => el('tr', null, el('td', null, clock(step.unix_ms, true)), el('td', null, plus(step.unix_ms - zero)), el('td', null, step.sentence)))))),
-    story.candidates.length > 0 && part('Who could lead', el('div.wide', null, el('table', null,
-      el('thead', null, el('tr', null, ['member', 'verdict', 'timeline', 'end of WAL', 'priority', 'reason'].map(title => el('th', null, title)))),
-      el('tbody', null, story.candidates.map(one => el('tr', null, [one.node, one.node === story.to ? 'won' : one.eligible ? 'eligible' : one.rule === 'election.declined' ? 'declined' : 'refused',
+    story.candidates.length > 0 && part('Candidates', el('div.wide', null, el('table', null,
+      el('thead', null, el('tr', null, ['member', 'result', 'timeline', 'end of WAL', 'priority', 'reason'].map(title => el('th', null, title)))),
+      el('tbody', null, story.candidates.map(one => el('tr', null, [one.node, one.node === story.to ? 'won' : one.eligible ? 'eligible' : one.rule === 'election.declined' ? 'declined' : 'not eligible',
         ...one.timeline ? [one.timeline, one.end_of_wal, one.failover_priority] : ['', '', ''], one.node === story.to ? '' : one.reason].map(cell => el('td', null, cell)))))))),
-    story.decision && part(`Why ${story.to}`, el('p', null, story.decision.sentence)),
-    part('How long it took', el('table', null, el('tbody', null, times.filter(([key]) => story.phases[key] != null).map(([key, text]) => el('tr', null, el('td', null, text), el('td.number', null, duration(story.phases[key]))))))),
-    story.from && part('What could be lost', el('p', null, story.loss.sentence)),
-    (story.former || story.followers.length > 0) && part('The others since',
+    story.decision && part(`Why ${story.to} was elected`, el('p', null, story.decision.sentence)),
+    part('Duration', el('table', null, el('tbody', null, times.filter(([key]) => story.phases[key] != null).map(([key, text]) => el('tr', null, el('td', null, text), el('td.number', null, duration(story.phases[key]))))))),
+    story.outage_note && el('p.note', null, story.outage_note),
+    story.from && part('Data loss assessment', el('p', null, story.loss.sentence)),
+    (story.former || story.followers.length > 0) && part('Other members',
       story.former && el('p', null, `${story.former.node}: ${story.former.sentence}`),
-      story.followers.map(one => el('p', null, `${one.node}: ${one.streaming_unix_ms ? `streams (${plus(one.streaming_unix_ms - zero)} s)` : `does not stream yet${one.note ? `; it waits: ${one.note}` : ''}`}`))));
+      story.followers.map(one => el('p', null, `${one.node}: ${one.streaming_unix_ms ? `started streaming (${plus(one.streaming_unix_ms - zero)} s)` : `not streaming yet${one.note ? `: ${one.note}` : ''}`}`))));
 }

@@ -17,11 +17,11 @@ function upstreamOf(member, members) {
   return (!isCircle && serves(member.tags?.replicatefrom)) || leader;
 }
 
-const nobody = { vacant: 'An election is open.', initializing: 'The cluster is being created.', uninitialized: 'There is no cluster yet.' };
+const nobody = { vacant: 'A leader election is in progress.', initializing: 'The cluster is being created.', uninitialized: 'There is no cluster yet.' };
 const silence = {
-  true: 'It answers this browser, but does not report to the others: it is cut off from them, or hangs.',
-  false: 'It answers neither the others nor this browser: its host or its agent is down, or cut off.',
-  undefined: 'It does not report: its host or its agent is down, or cut off.',
+  true: 'The agent responds to this browser, but is not reporting to the cluster. Check the network between the nodes, and the agent log.',
+  false: 'Neither the cluster nor this browser can reach the agent. Check the host, the agent and the network.',
+  undefined: 'The agent is not reporting. Check the host, the agent and the network.',
 };
 
 /** An agent of an earlier version tells only its note. */
@@ -50,9 +50,9 @@ function showTopology(seen) {
 }
 
 /** What operators ordered of a member: by whom, until when and why. */
-const ordersOf = member => [['maintenance', 'in maintenance'], ['fence', 'fenced']].filter(([key]) => member.raft?.[key]).map(([key, words]) => {
+const ordersOf = member => [['maintenance', 'put into node maintenance'], ['fence', 'manually fenced']].filter(([key]) => member.raft?.[key]).map(([key, words]) => {
   const { by, until, reason } = member.raft[key];
-  return `${words}${by ? ` by ${by}` : ''}${until ? ` until ${new Date(until).toLocaleString()}` : ''}${reason ? `: ${reason}` : ''}`;
+  return `${words}${by ? ` by ${by}` : ''}${until ? ` until ${clock(Date.parse(until))}` : ''}${reason ? `: ${reason}` : ''}`;
 });
 
 function card(member, upstream, { lease, phase, takeover, reached, silent }) {
@@ -63,7 +63,7 @@ function card(member, upstream, { lease, phase, takeover, reached, silent }) {
     'data-lag': typeof member.replay_lag === 'number' && !absent ? member.replay_lag : null, 'data-sync': /sync|quorum/.test(member.role),
   },
   el('h3', null, el('button', { 'data-do': 'node', 'data-name': member.name }, member.name), el('span.role', null, isLeader(member) && phase !== 'led' ? 'being promoted' : roles[member.role] ?? member.role)),
-  el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `does not report; was ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
+  el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `not reporting; last state: ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
   el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`),
   isLeader(member) && lease && leaseBar(lease),
   absent && el('p.note', null, silence[reached]),
@@ -75,12 +75,12 @@ function card(member, upstream, { lease, phase, takeover, reached, silent }) {
 
 /** Counted from the moment at which this page saw the renewal, as every node does it: no two clocks are compared. */
 function leaseBar(lease) {
-  if (lease.unbounded) return el('p.lease', null, 'lease without end: the cluster is paused');
+  if (lease.unbounded) return el('p.lease', null, 'non-expiring lease (cluster pause)');
   const left = lease.ttl - (performance.now() - lease.seen);
   return el('p.lease', { 'data-lease': '' },
     el('svg', { viewBox: '0 0 100 4', preserveAspectRatio: 'none', 'aria-hidden': true },
       el('rect.rail', { width: 100, height: 4 }), el('rect.fill', { width: Math.max(0, left / lease.ttl * 100).toFixed(1), height: 4 })),
-    el('span', null, left > 0 ? `lease ${(left / 1000).toFixed(1)} s` : `lease over for ${(-left / 1000).toFixed(1)} s`));
+    el('span', null, left > 0 ? `lease ${(left / 1000).toFixed(1)} s` : `lease expired ${(-left / 1000).toFixed(1)} s ago`));
 }
 
 function drawEdges() {
@@ -120,6 +120,6 @@ function showQuorum(seen) {
   show(byId('quorum'),
     el(`div.votes${lost ? '.bad' : spare === 0 || up < voters.length ? '.warn' : ''}`, { role: 'img', 'aria-label': `${up} of ${voters.length} voters report, ${needed} are needed` },
       voters.map((voter, i) => [el(`span${voter.up && !lost ? '.up' : ''}`, { title: `${voter.name} ${voter.up ? 'reports' : 'is absent'}` }, voter.name), i + 1 === needed && el('i')])),
-    el('p', null, el('strong', null, lost ? 'No quorum: nothing can be decided.' : spare > 0 ? `${spare} more may fail.` : 'No further failure is survived.'),
-      el('span.dim', null, ` ${up} of ${voters.length} report, ${needed} are needed`)));
+    el('p', null, el('strong', null, lost ? 'No quorum: no failover is possible.' : spare > 0 ? `The quorum survives ${spare} more ${spare > 1 ? 'failures' : 'failure'}.` : 'One more failure loses the quorum.'),
+      el('span.dim', null, ` ${up} of ${voters.length} reporting, ${needed} needed`)));
 }

@@ -17,19 +17,26 @@ function showTrend({ state }) {
     // A first sample from before there was a leader is no jump of the WAL.
     .filter((_, i) => samples[i].lsn > 0 && samples[i + 1].lsn > 0);
   show(byId('trend'),
-    chart('Not replayed yet', names.map(name => ({ colour: colour(name), points: samples.filter(sample => Object.hasOwn(sample.lag, name)).map(sample => ({ at: sample.unix_ms, value: sample.lag[name] })) })), bytes,
+    chart('Replication lag (replay)', names.map(name => ({ colour: colour(name), points: samples.filter(sample => Object.hasOwn(sample.lag, name)).map(sample => ({ at: sample.unix_ms, value: sample.lag[name] })) })), bytes,
       names.map(name => el(`span.key.${colour(name)}`, null, `${name} ${last && Object.hasOwn(last.lag, name) ? bytes(last.lag[name]) : '-'}`))),
     chart('WAL written', [{ colour: 'k0', points: rates }], value => bytes(value) + '/s', [el('span.key.k0', null, rates.length ? `${bytes(rates.at(-1).value)}/s` : '-')]));
 }
 
+/** Evenly spaced labels. They are HTML, because text inside a stretched SVG would be distorted. */
+const axis = (direction, labels) => el(`div.axis.${direction}`, null, labels.map(label => el('span', null, label)));
+
 function chart(title, lines, unit, keys) {
-  const values = lines.flatMap(line => line.points.map(point => point.value)), end = samples.at(-1)?.unix_ms ?? 0, top = Math.max(1, ...values);
-  const x = at => (300 - (end - at) / span * 300).toFixed(1), y = value => (39 - value / top * 36).toFixed(1);
+  const values = lines.flatMap(line => line.points.map(point => point.value)), end = samples.at(-1)?.unix_ms ?? 0;
+  // A power of two gives round labels in PostgreSQL's units.
+  const top = 2 ** Math.ceil(Math.log2(Math.max(1024, ...values)));
+  const x = at => (300 - (end - at) / span * 300).toFixed(1), y = value => (40 - value / top * 40).toFixed(1);
   return el('figure', null,
-    el('figcaption', null, el('span', null, title), el('span.dim', null, `most ${unit(Math.max(0, ...values))}`)),
-    el('svg', { viewBox: '0 0 300 40', preserveAspectRatio: 'none', 'aria-hidden': true },
-      el('line.rail', { x1: 0, x2: 300, y1: 39, y2: 39 }),
+    el('figcaption', null, el('span', null, title), el('span.dim', null, `peak ${unit(Math.max(0, ...values))}`)),
+    el('div.plot', null, axis('y', [top, top / 2, 0].map(unit)), el('svg', { viewBox: '0 0 300 40', preserveAspectRatio: 'none', 'aria-hidden': true },
+      [0, 20].map(level => el('line.rail', { x1: 0, x2: 300, y1: level, y2: level })),
+      [100, 200, 300].map(tick => el('line.rail', { x1: tick, x2: tick, y1: 0, y2: 40 })),
       // A gap of more than three samples is shown as one: nobody knew.
       lines.map(({ colour, points }) => el(`path.${colour}`, { d: points.map((point, j) => `${j && point.at - points[j - 1].at < 16000 ? 'L' : 'M'}${x(point.at)} ${y(point.value)}`).join('') }))),
+    axis('x', ['-15 min', '-10 min', '-5 min', 'now'])),
     el('p.keys', null, keys));
 }
