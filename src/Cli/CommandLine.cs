@@ -42,6 +42,13 @@ public static class CommandLine
             terminal.Complain(LogLevel.Error, e is CliAbortedException ? e.Message : "Error: " + e.Message);
             return e.ExitCode;
         }
+        // An agent handles its own file errors. One that escapes is a defect, and keeps its stack trace.
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException
+            && parsed.CommandResult.Command.Name is not ("run" or "witness"))
+        {
+            terminal.Complain(LogLevel.Error, $"Error: A file operation failed: {ErrorText.Of(e)}.");
+            return 1;
+        }
     }
 
     /// <summary>The version of the program.</summary>
@@ -65,7 +72,8 @@ public static class CommandLine
         }
         else
         {
-            root.SetAction((Func<ParseResult, int>)(_ => throw new CliException($"a command is missing; '{program} --help' shows them", 2)));
+            root.SetAction((Func<ParseResult, int>)(_ => throw new CliException(
+                $"Missing command. Run '{program} --help' for the list of commands.", 2)));
         }
 
         ListVerbs.AddTo(root, client, terminal);
@@ -145,6 +153,11 @@ public static class CommandLine
             return $"Option '{option.IdentifierToken?.Value ?? option.Option.Name}' requires an argument.";
         }
 
+        if (command.Action is null && parsed.Errors.All(e => e.SymbolResult is CommandResult))
+        {
+            return $"Missing command. Use one of: {string.Join(", ", command.Subcommands.Where(c => !c.Hidden).Select(c => c.Name))}.";
+        }
+
         return command.Arguments.FirstOrDefault(a => a.Arity.MinimumNumberOfValues > (parsed.GetResult(a)?.Tokens.Count ?? 0)) is { } missing
             ? $"Missing argument '{missing.Name}'."
             : string.Join(' ', parsed.Errors[0].Message.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries));
@@ -180,6 +193,9 @@ internal sealed class ClientOptionSet
     /// <summary>The configuration of the node on this machine: that of an argument, of <c>-c</c>, or the one that is found.</summary>
     public ConfigurationRequest Node(ParseResult parsed, string? name, string? argument = null) =>
         ClusterDiscovery.OfProcess().FindNode(argument ?? parsed.GetValue(file), name);
+
+    /// <summary>The value of <c>-c</c>.</summary>
+    public string? ConfigFile(ParseResult parsed) => parsed.GetValue(file);
 
     /// <summary>Opens the cluster that the options point to.</summary>
     public ClusterClient Open(ParseResult parsed) => Open(parsed, parsed.GetValue(file));

@@ -9,6 +9,8 @@ using Patroni.Raft.Postgres.Processes;
 // Before anything else: a guard loads nothing that an agent or a command needs.
 if (args is [GuardProgram.Verb, ..]) return GuardProgram.Run(args.AsSpan(1));
 
+args = AgentArguments.Normalize(args);
+
 if (FirstProcess.IsThis && args is ["run" or "witness", ..])
 {
     GuardCommand self = GuardCommand.ThisProgram();

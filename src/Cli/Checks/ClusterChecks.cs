@@ -31,7 +31,7 @@ internal static class ClusterChecks
         new("node_is_primary", "1 if the node is the primary", "is_primary", "", "1:", static context => IsAsync(context, "/primary", "is primary"))
             { TakesMember = true },
         new("node_is_replica", "1 if the node is a running replica that may serve reads", "is_replica", "", "1:",
-            static context => IsAsync(context, "/replica", "is a replica for reads")) { TakesMember = true },
+            static context => IsAsync(context, "/replica", "is a replica available for reads")) { TakesMember = true },
         new("node_is_pending_restart",
             "1 if a parameter change on the node requires a restart", "is_pending_restart", "", "0", IsPendingRestartAsync)
             { TakesMember = true },
@@ -42,13 +42,14 @@ internal static class ClusterChecks
         var sight = await context.LookAsync();
         var now = sight.Explained.Section("now");
         var leader = sight.View.All.FirstOrDefault(static member => ClusterView.Role(member).EndsWith("leader", StringComparison.Ordinal));
-        if (leader is null) return new(0, SettingReader.Text(now["headline"]) ?? "nobody leads");
+        if (leader is null) return new(0, SettingReader.Text(now["headline"]) ?? "the cluster has no leader");
         var name = ClusterView.Name(leader);
-        if (SettingReader.Text(now["kind"]) == nameof(SituationKind.Led) && SettingReader.Text(leader["state"]) == "running") return new(1, $"{name} leads");
+        if (SettingReader.Text(now["kind"]) == nameof(SituationKind.Led) && SettingReader.Text(leader["state"]) == "running")
+            return new(1, $"{name} is the leader");
         // Who lost the group goes on leading until its lease ends, or longer in failsafe mode, and knows it itself.
         return await AnswersAsync(context, ClusterView.Api(leader), "/leader") == true
-            ? new(1, $"{name} leads, and the other nodes do not see it")
-            : new(0, $"{name} holds the lease and its PostgreSQL is {SettingReader.Text(leader["state"])}: {SettingReader.Text(now["headline"])}");
+            ? new(1, $"{name} reports that it is the leader, but the other nodes cannot confirm this")
+            : new(0, $"{name} holds the lease, and PostgreSQL is {SettingReader.Text(leader["state"])}: {SettingReader.Text(now["headline"])}");
     }
 
     private static async Task<Finding> HasQuorumAsync(CheckContext context)
@@ -80,23 +81,23 @@ internal static class ClusterChecks
         var ill = view.All.Where(static member => !IsHealthy(member))
             .Select(
                 static member => SettingReader.Text(member["state"]) is var state && state == "running"
-                    ? $"{ClusterView.Name(member)} does not stream"
+                    ? $"{ClusterView.Name(member)} is not streaming"
                     : $"{ClusterView.Name(member)} is {state}").ToList();
-        return new(view.All.Length - ill.Count, ill.Count == 0 ? $"all {view.All.Length} members run" : string.Join(", ", ill))
+        return new(view.All.Length - ill.Count, ill.Count == 0 ? $"all {view.All.Length} members are healthy" : string.Join(", ", ill))
         { Further = [("members", view.All.Length)], Warning = $"{view.All.Length}:" };
     }
 
     private static async Task<Finding> IsPausedAsync(CheckContext context) => (await context.LookAsync()).View.IsPaused
-        ? new(1, "the cluster is paused: a primary that is lost is not replaced")
+        ? new(1, "the cluster is paused: automatic failover is disabled")
         : new(0, "the cluster is not paused");
 
     private static async Task<Finding> HasScheduledAsync(CheckContext context)
     {
         var view = (await context.LookAsync()).View;
         List<string> planned = [.. view.All.Where(static member => member["scheduled_restart"] is SettingMap)
-            .Select(static member => $"{ClusterView.Name(member)} restarts at {SettingReader.Text(member.Section("scheduled_restart")["schedule"])}")];
+            .Select(static member => $"{ClusterView.Name(member)} restarts at {ApiTime.Text(member.Section("scheduled_restart")["schedule"])}")];
         if (view.Document["scheduled_switchover"] is SettingMap switchover)
-            planned.Insert(0, $"a switchover happens at {SettingReader.Text(switchover["at"])}");
+            planned.Insert(0, $"a switchover is scheduled for {ApiTime.Text(switchover["at"])}");
         return new(planned.Count, planned.Count == 0 ? "nothing is scheduled" : string.Join(", ", planned));
     }
 
@@ -110,10 +111,10 @@ internal static class ClusterChecks
         // One that does not report may be any distance behind: that is no small one.
         if (known.Count == 0)
             throw new CliException(
-                $"nobody knows how far {string.Join(", ", replicas.Select(ClusterView.Name))} {(replicas.Count == 1 ? "is" : "are")} behind");
+                $"the replication lag of {string.Join(", ", replicas.Select(ClusterView.Name))} is unknown");
         var (name, lag) = known.MaxBy(static one => one.Lag);
         var silent = replicas.Where(static member => SettingReader.Integer(member["replay_lag"]) is null).Select(ClusterView.Name).ToList();
-        return new(lag, $"{name} is {SlotTable.Size(lag)} behind{(silent.Count > 0 ? $"; of {string.Join(", ", silent)} it is not known" : "")}")
+        return new(lag, $"{name} is {SlotTable.Size(lag)} behind{(silent.Count > 0 ? $"; the lag of {string.Join(", ", silent)} is unknown" : "")}")
         { Further = [.. known.Select(static one => (one.Name, (decimal)one.Lag))] };
     }
 
@@ -122,8 +123,8 @@ internal static class ClusterChecks
         var view = await context.Cluster.ReadAsync(context.Stop);
         var members = await SlotSurvey.TakeAsync(context.Cluster, view, context.Stop);
         var silent = members.Where(static member => member.Slots is null).Select(static member => member.Member).ToList();
-        var unknown = silent.Count > 0 ? $"{string.Join(", ", silent)} {(silent.Count == 1 ? "does" : "do")} not tell" : "";
-        if (silent.Count == members.Length) throw new CliException($"nobody knows the replication slots: {(silent.Count > 0 ? unknown : "there is no member")}");
+        var unknown = silent.Count > 0 ? $"no slot information from {string.Join(", ", silent)}" : "";
+        if (silent.Count == members.Length) throw new CliException(silent.Count > 0 ? unknown : "the cluster has no members");
         var slots = members
             .SelectMany(
                 static member => (member.Slots ?? [])
@@ -132,16 +133,16 @@ internal static class ClusterChecks
         var rest = silent.Count > 0 ? $"; {unknown}" : "";
         if (slots.Count == 0) return new(0, $"there is no replication slot{rest}");
         var (name, kept) = slots.MaxBy(static slot => slot.Kept);
-        return new(kept, $"{name} keeps {SlotTable.Size(kept)} of WAL{rest}") { Further = [("slots", slots.Count)] };
+        return new(kept, $"{name} retains {SlotTable.Size(kept)} of WAL{rest}") { Further = [("slots", slots.Count)] };
     }
 
     private static async Task<Finding> IsPendingRestartAsync(CheckContext context)
     {
         var (name, api) = await NodeAsync(context);
         var answer = await context.Cluster.Api.TryGetAsync(api, "/patroni", context.Stop);
-        if (answer?.Json is not SettingMap status) throw new CliException($"{name} does not answer");
+        if (answer?.Json is not SettingMap status) throw new CliException($"{name} does not respond");
         return SettingReader.Boolean(status["pending_restart"]) != true
-            ? new(0, $"nothing waits for a restart of {name}")
+            ? new(0, $"{name} has no pending restart")
             : new(1, $"{name} needs a restart for {string.Join(", ", status.Section("pending_restart_reason").Entries.Select(static entry => entry.Key))}");
     }
 
@@ -151,7 +152,7 @@ internal static class ClusterChecks
         return await AnswersAsync(context, api, path) switch
         {
             true => new(1, $"{name} {what}"),
-            null when mustAnswer => throw new CliException($"{name} does not answer"),
+            null when mustAnswer => throw new CliException($"{name} does not respond"),
             _ => new(0, $"{name} {what.Replace("is ", "is not ", StringComparison.Ordinal)}"),
         };
     }
@@ -162,7 +163,7 @@ internal static class ClusterChecks
         if (context.Member is not { } name)
             return context.Cluster.Api.Nodes is [var first, ..]
                 ? (first.Authority, first)
-                : throw new CliException("no node is known: give a configuration file with -c, or addresses with -d http://host:8008");
+                : throw new CliException(ApiClient.NoAddress + ClusterDiscovery.Advice);
         var view = await context.Cluster.ReadAsync(context.Stop);
         return view.All.FirstOrDefault(member => ClusterView.Name(member) == name) is { } found && ClusterView.Api(found) is { } api
             ? (name, api)

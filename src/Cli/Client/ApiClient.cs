@@ -20,6 +20,12 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
     /// <summary>2xx.</summary>
     public bool IsSuccess => Status is >= 200 and < 300;
 
+    /// <summary>The URL that was requested.</summary>
+    public Uri? Url { get; init; }
+
+    /// <summary>The error for a response with the wrong status or content.</summary>
+    public CliException Unexpected() => new(RequestFailure.Of(this));
+
     /// <summary>The body as JSON; <c>null</c> when it is none.</summary>
     public SettingValue? Json
     {
@@ -45,6 +51,8 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
 /// </summary>
 public sealed class ApiClient : IDisposable
 {
+    internal const string NoAddress = "No node address is known. ";
+
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
@@ -127,7 +135,7 @@ public sealed class ApiClient : IDisposable
 
                 if (index >= 0)
                 {
-                    failures[index] = $"{Name(asked[index].Node)} ({Reason(first.Exception!.InnerException!, ReadTimeout)})";
+                    failures[index] = RequestFailure.Of(asked[index].Node, first.Exception!.InnerException!);
                 }
             }
         }
@@ -183,7 +191,7 @@ public sealed class ApiClient : IDisposable
             }
             catch (UnreachableException e)
             {
-                failures.Add($"{Name(node)} ({e.Message})");
+                failures.Add(e.Message);
             }
         }
 
@@ -200,7 +208,7 @@ public sealed class ApiClient : IDisposable
         }
         catch (UnreachableException e)
         {
-            throw new CliException($"{Name(node)} cannot be reached ({e.Message})");
+            throw new CliException(e.Message);
         }
     }
 
@@ -247,7 +255,7 @@ public sealed class ApiClient : IDisposable
         }
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {
-            throw new UnreachableException(Reason(e, ReadTimeout));
+            throw new UnreachableException(RequestFailure.Of(node, e));
         }
 
         try
@@ -257,11 +265,12 @@ public sealed class ApiClient : IDisposable
         catch (HttpRequestException e) when (e.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
             or HttpRequestError.SecureConnectionError)
         {
-            throw new UnreachableException(Reason(e, ChangeTimeout));
+            throw new UnreachableException(RequestFailure.Of(node, e));
         }
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {
-            throw new CliException($"{Name(node)} took the request and did not answer; its outcome is unknown - look at 'list' before trying again");
+            throw new CliException($"The request was sent to {node.Authority}, but no response arrived, "
+                + "so the outcome is unknown. Check 'list' before you try again.");
         }
     }
 
@@ -288,9 +297,12 @@ public sealed class ApiClient : IDisposable
         try
         {
             using var answer = await http.SendAsync(request, limit.Token);
-            return new((int)answer.StatusCode, await answer.Content.ReadAsStringAsync(limit.Token), answer.Headers.ETag?.ToString())
+            // Nodes send UTF-8. ReadAsStringAsync would throw on an unknown charset of another server.
+            var text = Encoding.UTF8.GetString(await answer.Content.ReadAsByteArrayAsync(limit.Token));
+            return new((int)answer.StatusCode, text, answer.Headers.ETag?.ToString())
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],
+                Url = request.RequestUri,
             };
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
@@ -312,7 +324,7 @@ public sealed class ApiClient : IDisposable
 
     private static HttpRequestException Refused(HttpResponseMessage answer, string path)
     {
-        using (answer) return new HttpRequestException($"GET {path} was answered {(int)answer.StatusCode}");
+        using (answer) return new HttpRequestException($"GET {path} returned HTTP {(int)answer.StatusCode}");
     }
 
     private void Prefer(Uri node)
@@ -322,18 +334,8 @@ public sealed class ApiClient : IDisposable
     }
 
     private CliException NoNode(IReadOnlyCollection<string> failures) => new(failures.Count == 0
-        ? $"no node is known: {origin}"
-        : $"no node can be reached: {string.Join(", ", failures)}{(origin.Length == 0 ? "" : $"; addresses from {origin}")}");
-
-    private static string Name(Uri node) => node.GetLeftPart(UriPartial.Authority);
-
-    private static string Reason(Exception e, TimeSpan timeout) => (e, e.InnerException) switch
-    {
-        (TimeoutException, _) => $"no answer within {timeout.TotalSeconds:0} s",
-        (_, System.Security.Authentication.AuthenticationException tls) => "TLS: " + (tls.InnerException ?? tls).Message,
-        (_, { } inner) => inner.Message,
-        _ => e.Message,
-    };
+        ? NoAddress + (origin.Length == 0 ? ClusterDiscovery.Advice : origin)
+        : $"No node can be reached{(origin.Length == 0 ? "" : $" (addresses from {origin})")}:\n  {string.Join("\n  ", failures)}");
 
     // Nothing was sent that could have changed something.
     private sealed class UnreachableException(string message) : Exception(message);

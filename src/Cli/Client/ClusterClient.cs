@@ -44,14 +44,15 @@ public sealed class ClusterClient : IDisposable
         var isAlone = IsCutOff(status) && !await TurnToMajorityAsync(cancellation);
         if (isAlone)
         {
-            warn("no node that answers has contact with a majority of the group; this is what they knew last");
+            warn("No reachable node has contact with a majority of the Raft group. The information may be out of date. "
+                + "Run 'raft status'.");
         }
 
         // The node that was chosen: a quicker one may be cut off.
         var answer = await Api.TryGetAsync(Api.Nodes[0], "/cluster", cancellation) ?? await Api.GetAsync("/cluster", cancellation);
         if (answer.Json is not SettingMap cluster || !answer.IsSuccess)
         {
-            throw new CliException($"the node answered GET /cluster with {answer.Status}: {answer.Body.Trim()}");
+            throw answer.Unexpected();
         }
 
         var view = Learn(cluster);
@@ -75,7 +76,7 @@ public sealed class ClusterClient : IDisposable
         return answer.IsSuccess && answer.Json is SettingMap document
             ? (document, answer.ETag)
             : throw new CliException(
-                $"The config key does not exist in the cluster{(Scope is null ? "" : " " + Scope)} (GET /config answered {answer.Status})");
+                $"The config key does not exist in the cluster{(Scope is null ? "" : " " + Scope)} (GET /config returned HTTP {answer.Status})");
     }
 
     /// <summary>The interval of the nodes' loops.</summary>
@@ -88,7 +89,8 @@ public sealed class ClusterClient : IDisposable
     {
         if (wanted is { Length: > 0 } && wanted != view.Scope)
         {
-            throw new CliException($"these nodes are the cluster '{view.Scope}', not '{wanted}'");
+            throw new CliException($"These nodes belong to cluster '{view.Scope}', not '{wanted}'. Correct the name, "
+                + "or select other nodes with -c or -d.");
         }
     }
 

@@ -29,6 +29,8 @@ public sealed record FoundCluster(string? Scope, ImmutableArray<Uri> Urls, CtlSe
 /// <param name="local">What this machine has.</param>
 public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environment, LocalNodes local)
 {
+    internal const string Advice = "Use -c FILE, or -d http://host:8008.";
+
     private const int DefaultPort = 8008;
 
     /// <summary>For this process, with its own variables unless others are given.</summary>
@@ -80,8 +82,9 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
                 BaseDirectory = node.Directory,
             },
             [] => throw new CliException(local.WhyUnreadable()
-                ?? $"this machine has no node in {local.Directory}, and no agent of this user runs here; give its configuration file with -c"),
-            var several => throw new CliException("several nodes are on this machine: choose one with -c: "
+                ?? $"No configuration file was given. Use -c FILE. {local.Directory} has no node configuration, "
+                    + "and no agent is running as this user."),
+            var several => throw new CliException("This machine has several nodes. Select one with -c: "
                 + string.Join(", ", several.Select(static node => node.ConfigFile ?? "the environment"))),
         };
     }
@@ -103,7 +106,7 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         path ??= File.Exists(UserFile) ? UserFile : null;
         var found = Read(path, environment, Environment.CurrentDirectory);
         return found.Urls.IsEmpty && path is not null
-            ? found with { Origin = $"{path} names no restapi.connect_address or restapi.listen; give addresses with -d http://host:{DefaultPort}" } : found;
+            ? found with { Origin = $"{path} sets neither restapi.connect_address nor restapi.listen. Use -d http://host:{DefaultPort}." } : found;
     }
 
     private string UserFile => Path.Combine(
@@ -115,18 +118,18 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         var tried = new List<string> { $"{UserFile} does not exist", "no PATRONI_RESTAPI_* variable is set" };
         var candidates = local.Files().Select(f => Read(f, ImmutableDictionary<string, string>.Empty, Path.GetDirectoryName(f)!)).ToList();
         tried.Add(local.WhyUnreadable()
-            ?? (candidates.Count == 0 ? $"{local.Directory} has no configuration file" : $"{local.Directory} has no file with the address of an API"));
+            ?? (candidates.Count == 0 ? $"{local.Directory} has no configuration file" : $"{local.Directory} has no file with a REST API address"));
         if (candidates.TrueForAll(c => c.Urls.IsEmpty))
         {
             candidates = [.. local.Agents().Select(a => Read(a.ConfigFile, a.Environment, a.Directory))];
-            tried.Add("no agent of this user runs here");
+            tried.Add("no agent is running as this user");
         }
 
         candidates.RemoveAll(c => c.Urls.IsEmpty);
         var scopes = candidates.Select(c => c.Scope ?? "").Distinct().ToList();
         return scopes.Count switch
         {
-            0 => nothing with { Origin = string.Join("; ", tried) + $"; give a configuration file with -c, or addresses with -d http://host:{DefaultPort}" },
+            0 => nothing with { Origin = $"{Advice} The default locations were checked:\n  {string.Join("\n  ", tried)}" },
             1 => candidates[0] with
             {
                 Urls = [.. candidates.SelectMany(c => c.Urls).Distinct()],
@@ -134,7 +137,8 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
             },
             _ =>
                 throw new CliException(
-                    $"several clusters have nodes here: {string.Join(", ", candidates.Select(c => $"{c.Scope} ({c.Origin})"))}; choose one with -c"),
+                    "This machine has nodes of several clusters: "
+                        + $"{string.Join(", ", candidates.Select(c => $"{c.Scope} ({c.Origin})"))}. Select one with -c."),
         };
     }
 
@@ -151,12 +155,13 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         var full = text.Contains("://", StringComparison.Ordinal) ? text : (isTls ? "https://" : "http://") + text;
         if (!Uri.TryCreate(full, UriKind.Absolute, out var uri) || uri.Host.Length == 0)
         {
-            throw new CliException($"'{text}' is no address of a REST API; write http://host:{DefaultPort}", 2);
+            throw new CliException($"'{text}' is not a REST API address. Use http://host:{DefaultPort}.", 2);
         }
 
         if (uri.Scheme is not ("http" or "https"))
         {
-            throw new CliException($"'{text}' is no address of a REST API: this cluster has no {uri.Scheme} to ask; write http://host:{DefaultPort}", 2);
+            throw new CliException($"'{text}' is not a REST API address. This cluster does not use {uri.Scheme}. "
+                + $"Use http://host:{DefaultPort}.", 2);
         }
 
         // Without a port an API's own port is meant, not the one of web servers.

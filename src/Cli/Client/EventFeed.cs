@@ -35,7 +35,7 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
             var nodes = api.Nodes;
             if (nodes.Count == 0)
             {
-                throw new CliException("no node is known: give a configuration file with -c, or addresses with -d http://host:8008");
+                throw new CliException(ApiClient.NoAddress + ClusterDiscovery.Advice);
             }
 
             if (next > 0 && next % nodes.Count == 0)
@@ -53,14 +53,15 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
             {
                 if (!complained)
                 {
-                    notice($"{node.GetLeftPart(UriPartial.Authority)} does not answer ({e.Message}); going on with another node after event {last}");
+                    notice($"Cannot read events from {node.Authority} ({ErrorText.Of(e)}). Trying another node, "
+                        + $"starting after event {last}.");
                 }
 
                 complained = true;
             }
             catch (Exception e) when (e is JsonException or NotSupportedException)
             {
-                throw new CliException($"an event of {node.GetLeftPart(UriPartial.Authority)} cannot be read; is the node of another version? ({e.Message})");
+                throw new CliException($"Cannot parse an event from {node.Authority}. {RequestFailure.VersionAdvice}");
             }
         }
     }
@@ -87,7 +88,8 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
         if (raised is { } first && first <= last)
         {
             notice(
-                $"the group was formed anew: its events count on from {first}, and those that were shown under {first} to {last} happened in the lost group");
+                $"The Raft group was re-created with force-new-cluster. Event numbers restart at {first}. "
+                    + $"Events {first} to {last} above belong to the previous Raft group.");
             last = first - 1;
         }
     }
@@ -110,13 +112,13 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {
-                throw new TimeoutException($"silent for {Silence.TotalSeconds:0} s");
+                throw new TimeoutException($"no data for {Silence.TotalSeconds:0} s");
             }
 
             switch (line)
             {
                 case null:
-                    throw new IOException("it ended");
+                    throw new IOException("the node closed the connection");
                 case [':', ..] when await AnotherIsAheadAsync(node, cancellation):
                     return;
                 case not null when line.StartsWith("data: ", StringComparison.Ordinal):
@@ -135,7 +137,7 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
 
         if (record.Id > last + 1 && last > 0)
         {
-            notice($"events {last + 1} to {record.Id - 1} are no longer kept");
+            notice($"Events {last + 1} to {record.Id - 1} are no longer in the event log.");
         }
 
         last = record.Id;
@@ -150,7 +152,7 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
             var answer = await api.TryGetAsync(other, "/events?limit=0", cancellation);
             if (answer is { IsSuccess: true } && SettingReader.Integer((answer.Json as SettingMap)?["last_id"]) > last)
             {
-                notice($"{node.GetLeftPart(UriPartial.Authority)} is behind; going on with another node after event {last}");
+                notice($"{node.Authority} is behind the other nodes. Trying another node, starting after event {last}.");
                 return true;
             }
         }

@@ -18,7 +18,7 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
         if (answer.Status is 401 or 403) answer = await api.GetAsync("/state", cancellation);
         if (answer.Json is not SettingMap document || !answer.IsSuccess)
         {
-            throw new CliException($"the node answered the question for its group with {answer.Status}: {answer.Body.Trim()}");
+            throw answer.Unexpected();
         }
 
         var voters = await AskAsync(api, MembersIn(document), cancellation);

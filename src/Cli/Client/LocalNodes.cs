@@ -1,4 +1,5 @@
 using System.Text;
+using Patroni.Raft.Cli.Parsing;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -90,6 +91,7 @@ public sealed class LocalNodes(string directory, string processes)
             var words = Words(Path.Combine(process, "cmdline"));
             // Native: patroni-raft run FILE; with a runtime: dotnet .../patroni-raft.dll run FILE.
             var program = words.FindIndex(w => Path.GetFileName(w) is "patroni-raft" or "patroni-raft.dll");
+            if (program is 0 or 1) words = [.. words[..(program + 1)], .. AgentArguments.Normalize([.. words[(program + 1)..]])];
             if (program is < 0 or > 1 || words.ElementAtOrDefault(program + 1) is not ("run" or "witness"))
             {
                 return null;

@@ -35,7 +35,7 @@ public static class ReplicatedState
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
-            throw new CliException($"the node's answer to GET /state cannot be read; is it of another version? ({error.Message})");
+            throw new CliException($"Cannot parse the node's response to GET /state. {RequestFailure.VersionAdvice}");
         }
     }
 
@@ -50,9 +50,10 @@ public static class ReplicatedState
             return ([.. root.GetProperty("events").EnumerateArray().Select(static record => record.Deserialize(StateJson.Default.EventRecord)!)],
                 root.GetProperty("last_id").GetInt64());
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or NotSupportedException)
+        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or NotSupportedException
+            or FormatException)
         {
-            throw new CliException($"the node's answer to GET /events cannot be read; is it of another version? ({error.Message})");
+            throw new CliException($"Cannot parse the node's response to GET /events. {RequestFailure.VersionAdvice}");
         }
     }
 

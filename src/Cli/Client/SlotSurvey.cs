@@ -46,24 +46,24 @@ public static class SlotSurvey
         var feeds = told?.Where(s => Text(s, "type") == "logical") ?? [];
         return
         [
-            .. told is null ? [$"{leader} does not tell its slots: whether a change feed would end is not known"] : Array.Empty<string>(),
+            .. told is null ? [$"{leader} did not report its slots, so logical replication slots were not checked"] : Array.Empty<string>(),
             .. from feed in feeds
                let lacking = slots.Where(m => candidates.Contains(m.Member) && m.Slots is { } own
                    && !own.Any(s => Text(s, "name") == Text(feed, "name") && Text(s, "type") == "logical"))
                    .Select(m => m.Member).ToList()
                where lacking.Count > 0
-               select $"the change feed of replication slot {Text(feed, "name")} (database {Text(feed, "database")}) "
-                   + $"ends if {string.Join(" or ", lacking)} takes over: that slot is not there",
+               select $"logical replication slot {Text(feed, "name")} (database {Text(feed, "database")}) will be lost if "
+                   + $"{string.Join(" or ", lacking)} takes over: the slot does not exist there",
             .. from member in slots.Where(m => candidates.Contains(m.Member))
                from slot in member.Slots ?? []
                where SettingReader.Boolean(slot["ready"]) == false && Text(slot, "type") == "logical"
-               select $"the change feed of replication slot {Text(slot, "name")} (database {Text(slot, "database")}) "
-                   + $"may end or lack changes if {member.Member} takes over: {Text(slot, "note")}",
+               select $"logical replication slot {Text(slot, "name")} (database {Text(slot, "database")}) may be lost or "
+                   + $"miss changes if {member.Member} takes over: {Text(slot, "note")}",
             .. from member in slots.Where(m => candidates.Contains(m.Member))
                from slot in member.Slots ?? []
                where SettingReader.Boolean(slot["ready"]) == false && Text(slot, "type") != "logical"
-               select $"the consumer of replication slot {Text(slot, "name")} gets an error "
-                   + $"if {member.Member} takes over: it has not come yet to where the copy there begins",
+               select $"the consumer of replication slot {Text(slot, "name")} will get an error if {member.Member} takes "
+                   + $"over: the consumer has not reached the start of the slot's copy on {member.Member}",
         ];
     }
 

@@ -139,18 +139,18 @@ public static class ConfigurationTemplate
 
     private static string Render(SettingMap document)
     {
-        var text = new StringBuilder("# A node of patroni-raft. 'patroni-raft --validate-config FILE' checks this file and names everything that is wrong.\n");
+        var text = new StringBuilder(
+            "# Configuration of a patroni-raft node. Check it with 'patroni-raft --validate-config FILE'.\n");
         foreach (var entry in document.Entries)
         {
             text.Append(entry.Key switch
             {
-                "restapi" => "\n# Health checks of load balancers, monitoring and the command line. Others reach this node under connect_address.\n"
-                    + "# Changes need the user of authentication, which is the same on all nodes.\n",
+                "restapi" => "\n# REST API for health checks, monitoring and the command line. Clients use connect_address.\n"
+                    + "# Changes require the credentials under authentication. Use the same credentials on all nodes.\n",
                 "raft" =>
-                    "\n# The nodes' own consensus group. partner_addrs: self_addr of the other first nodes, the same set on all of them; empty for a single "
-                    + "node.\n"
-                    + "# The password is the same on all nodes. A node that comes later has 'join' instead of partner_addrs.\n",
-                "bootstrap" => "\n# Used once, when the cluster begins; later changes go through 'patroni-raft edit-config'.\n",
+                    "\n# The Raft group. In partner_addrs, list the self_addr of all other initial nodes (none for a single node).\n"
+                        + "# Use the same password on all nodes. A node that is added later sets 'join' instead of partner_addrs.\n",
+                "bootstrap" => "\n# Used only to bootstrap the cluster. Make later changes with 'patroni-raft edit-config'.\n",
                 "postgresql" or "tags" => "\n",
                 _ => "",
             });

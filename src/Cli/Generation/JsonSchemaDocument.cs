@@ -123,7 +123,8 @@ internal static class JsonSchemaDocument
         if (hasNodes)
         {
             writer.WriteStartObject("nodes");
-            writer.WriteString("description", "In a file for the whole cluster: what each node has of its own, by name. --name chooses one.");
+            writer.WriteString("description",
+                "In a file for the whole cluster: the settings of each node, by node name. --name selects a node.");
             writer.WriteString("type", "object");
             writer.WriteStartObject("additionalProperties");
             writer.WriteString("$ref", "#");

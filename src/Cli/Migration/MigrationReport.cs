@@ -50,11 +50,12 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
             .. UnsupportedSettings.OfDynamic(dynamic)];
         List<string> notices = [.. (read?.Notices ?? [])
             .Where(notice => !problems.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal)))];
-        if (SettingReader.Boolean(dynamic["pause"]) == true) notices.Add("pause is not taken over: the new cluster begins without it");
+        if (SettingReader.Boolean(dynamic["pause"]) == true) notices.Add("pause is not migrated: the new cluster starts unpaused");
         notices.AddRange(OtherDefaults.Where(other => dynamic[other.Key] is null)
             .Select(
                 static other =>
-                    $"{other.Key} is not set, and then {DynamicConfigurationSchema.Root.Known(other.Key)!.Default} s instead of Patroni's {other.OfPatroni} s"));
+                    $"{other.Key} is not set: the default is {DynamicConfigurationSchema.Root.Known(other.Key)!.Default} s "
+                        + $"instead of Patroni's {other.OfPatroni} s"));
         if (isBefore4) notices.AddRange(OfCallbacks(dynamic));
         return new(
             [.. problems.Select(static problem => problem.Source is null ? $"{Dynamic}: {problem}" : problem.ToString())],
@@ -71,8 +72,8 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     {
         var text = new StringBuilder();
         Part("Refused: correct these first", Refused);
-        Part("Without effect here, or with another one", Changed);
-        Part("Gone with the store", Lost);
+        Part("Ignored, or with different behavior", Changed);
+        Part("Removed with the DCS section", Lost);
         // A file has a hundred of them: by section, on one line each.
         Part("Unaffected", [.. Unaffected.GroupBy(static path => path.Split('.')[0])
             .Select(
@@ -91,15 +92,18 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     private static IEnumerable<string> OfCallbacks(SettingMap settings) =>
         from callback in settings.Section("postgresql.callbacks").Entries
         where SettingReader.Text(callback.Value) is { Length: > 0 }
-        select $"postgresql.callbacks.{callback.Key} is told 'primary', where Patroni before version 4 says 'master': let its script know both words";
+        select $"postgresql.callbacks.{callback.Key} receives the role 'primary', "
+            + "where Patroni before version 4 passes 'master'. Make the script accept both values";
 
     /// <summary>What a store did for clients beside keeping the cluster's state. They miss it when the primary moves.</summary>
     private static IEnumerable<string> DutiesOf(SettingMap old)
     {
         if (IsDuty(RegisterService, old))
-            yield return $"{RegisterService}: Consul hears of the cluster no more, and clients that find the primary there need another way";
+            yield return $"{RegisterService}: the cluster is no longer registered in Consul. "
+                + "Clients need another way to find the primary (docs/connecting.md)";
         if (old["kubernetes"] is not null)
-            yield return $"{RoleLabel}: no label says any more which pod is the primary, and Services that select by it need another way (docs/kubernetes.md)";
+            yield return $"{RoleLabel}: pods no longer get a role label. Replace the Services that select by this label "
+                + "(docs/kubernetes.md)";
     }
 
     private static bool IsDuty(string path, SettingMap old) =>

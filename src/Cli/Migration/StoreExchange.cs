@@ -72,7 +72,7 @@ public static class StoreExchange
     private static string? Edit(string text, SettingMap old, SettingMap section)
     {
         string[] lines = text.ReplaceLineEndings("\n").Split('\n');
-        string[] block = ["# The nodes' own consensus group; the password is the same on all of them.",
+        string[] block = ["# The Raft group. Use the same password on all nodes.",
             .. YamlText.Block(SettingMap.Empty.With(Raft, section)).TrimEnd('\n').Split('\n')];
         List<string> result = [];
         int at = 0;

@@ -21,7 +21,8 @@ public static class VariableNotes
                 && EnvironmentVariables.Known.TryGetValue(variable.Key, out string? path) && !path.StartsWith("raft.", StringComparison.Ordinal))
             .Select(static variable => variable.Key).Order(StringComparer.Ordinal)];
         if (known.Length > 0)
-            yield return $"the new file lacks what these variables say: {string.Join(", ", known)}; write it there, or give them to the unit of the agent";
+            yield return $"The new file lacks the settings from these environment variables: {string.Join(", ", known)}. "
+                + "Add the settings to the file, or set the variables in the agent's systemd unit.";
 
         foreach (string user in Users)
         {
@@ -29,7 +30,8 @@ public static class VariableNotes
             if (file.Find($"postgresql.authentication.{user}") is SettingMap login && login["password"] is null && login["sslcert"] is null
                 && !known.Contains(variable))
             {
-                yield return $"postgresql.authentication.{user} has no password: if Patroni gets one from {variable}, the agent needs it too";
+                yield return $"postgresql.authentication.{user} has no password. "
+                    + $"If Patroni reads the password from {variable}, set this variable for the agent too.";
             }
         }
     }

@@ -43,7 +43,8 @@ internal sealed class LogFile(Func<LogSettings> current, StandardError standard)
             {
                 // Nobody is left to tell.
             }
-            if (opened.Directory is not null) Tell(ref unwritten, failure, $"log.dir {opened.Directory} cannot be written, and the log goes to standard error");
+            if (opened.Directory is not null)
+                Tell(ref unwritten, failure, $"log.dir {opened.Directory} cannot be written, so the agent logs to standard error");
         }
     }
 
@@ -92,7 +93,7 @@ internal sealed class LogFile(Func<LogSettings> current, StandardError standard)
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            Tell(ref unrotated, failure, $"{path} cannot be renamed, and grows beyond log.file_size");
+            Tell(ref unrotated, failure, $"{path} cannot be renamed, so the file will grow beyond log.file_size");
         }
     }
 
@@ -100,7 +101,7 @@ internal sealed class LogFile(Func<LogSettings> current, StandardError standard)
     {
         if (told == failure.Message) return;
         told = failure.Message;
-        Failed?.Invoke($"{consequence}: {failure.Message}");
+        Failed?.Invoke($"{consequence}: {ErrorText.Of(failure)}. Check the permissions and the free space of log.dir");
     }
 
     /// <summary>Whoever may read the files must reach them.</summary>

@@ -50,7 +50,7 @@ public static class NodeHost
         options = options with
         {
             Metadata = ImmutableDictionary<string, string>.Empty.Add("name", node.Name.Value).Add("api_url", node.RestApi.Url),
-            Forming = others => manager.Awaits(others, "waits for the other first nodes of its group"),
+            Forming = others => manager.Awaits(others, "waiting for the other initial voters of the Raft group"),
             Transports = node.Raft.Transport == HttpTransport.Instance.Name
                 ? [HttpTransport.Instance, RaftTransport.Tcp]
                 : [RaftTransport.Tcp, HttpTransport.Instance],
@@ -109,7 +109,7 @@ public static class NodeHost
             if (joiner.IsNeeded)
             {
                 Task<string?> joining = joiner.RunAsync(cancellation);
-                manager.Awaits(joining, "waits to be added to its group");
+                manager.Awaits(joining, "waiting to be added to the Raft group");
                 if (await joining is { } refusal) throw new CliException(refusal);
             }
             return raft;

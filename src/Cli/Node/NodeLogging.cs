@@ -58,16 +58,16 @@ internal sealed partial class NodeLogging : ILoggerProvider
         queue.Dispose();
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The configuration was read again")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "The configuration was reloaded")]
     public static partial void Reloaded(ILogger logger);
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "The configuration was not read again: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "The configuration was not reloaded: {Reason}")]
     public static partial void NotReloaded(ILogger logger, string reason);
 
     [LoggerMessage(Level = LogLevel.Critical,
-        Message = "The agent was told to end, and its HA loop has stood still for {Seconds} s since: it ends without having stopped PostgreSQL. "
-            + "A replica goes on; a primary is stopped by its guard when its lease ends. "
-            + "Look for a disk that hangs here, and for errors above; then start the agent again")]
+        Message = "The agent is exiting without stopping PostgreSQL, because the HA loop has hung for {Seconds} s since the "
+            + "shutdown request. A replica keeps running. The guard fences a primary when its lease expires. "
+            + "Check for a hung disk and for earlier errors, then start the agent again")]
     public static partial void EndsStuck(ILogger logger, long seconds);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Note: {Notice}")]
@@ -88,7 +88,7 @@ internal sealed partial class NodeLogging : ILoggerProvider
         queue.Add(new(level, traced ? $"{line}\n{error}" : line));
     }
 
-    private static string Brief(Exception error) => $"{error.GetType().Name}: {error.Message.ReplaceLineEndings(" ")}";
+    private static string Brief(Exception error) => $"{error.GetType().Name}: {ErrorText.Of(error).ReplaceLineEndings(" ")}";
 
     private sealed class LineLog(NodeLogging logs, string category) : ILogger
     {

@@ -1,4 +1,4 @@
-using System.Globalization;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Output;
@@ -9,7 +9,7 @@ public static class ConfigHistoryTable
     private static readonly string[] Columns = ["Version", "Time", "By", "From", "Reason", "Change"];
 
     /// <summary>Renders the versions of <c>GET /config/history</c>, oldest first; ends with a line break.</summary>
-    public static string Render(string scope, IReadOnlyList<SettingMap> versions, TimeZoneInfo zone)
+    public static string Render(string scope, IReadOnlyList<SettingMap> versions)
     {
         var rows = new List<IReadOnlyList<string>>();
         SettingMap? before = null;
@@ -19,13 +19,14 @@ public static class ConfigHistoryTable
             string Text(string key) => SettingReader.Text(by[key]) ?? "";
             var names = new[] { Text("login"), Text("user") }.Where(static name => name.Length > 0).ToList();
             rows.Add(
-                [SettingReader.Text(version["version"]) ?? "", Time(SettingReader.Text(version["time"]), zone),
+                [SettingReader.Text(version["version"]) ?? "", ApiTime.Text(version["time"]),
                     names.Count == 2 ? $"{names[0]} ({names[1]})" : string.Concat(names), Text("address"), Text("reason"),
                 before is null ? "" : string.Join('\n', Changes(before, config))]);
             before = config;
         }
 
-        return PrettyTable.Draw($" Configurations of {scope} ", [.. Columns.Select(static c => (c, c == "Version" ? Align.Right : Align.Left))], rows) + "\n";
+        return PrettyTable.Draw($" Configuration history: {scope} ", [.. Columns.Select(static c => (c, c == "Version" ? Align.Right : Align.Left))], rows)
+            + "\n";
     }
 
     /// <summary>Every value that differs, by its whole path.</summary>
@@ -59,7 +60,4 @@ public static class ConfigHistoryTable
 
         return values;
     }
-
-    private static string Time(string? text, TimeZoneInfo zone) => DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out var at)
-        ? TimeZoneInfo.ConvertTime(at, zone).ToString("yyyy-MM-dd HH:mm:ss", CultureInfo.InvariantCulture) : "";
 }

@@ -1,9 +1,9 @@
-using System.Globalization;
 using System.Text.Json;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -11,13 +11,14 @@ namespace Patroni.Raft.Cli.Output;
 public static class EventLines
 {
     /// <summary>Time, number, sentence and rule, and who asked for it.</summary>
-    public static string Text(EventRecord record, TimeZoneInfo zone) => string.Create(CultureInfo.InvariantCulture,
-        $"{StoryText.Time(record.UnixMs, zone, "yyyy-MM-dd HH:mm:ss.fff")} #{record.Id} {EventSentences.Of(record.Event).ReplaceLineEndings(" ")} [{record.Rule}]{(record.By is { } by ? Asked(by) : "")}");
+    public static string Text(EventRecord record) =>
+        $"{TimeText.UtcWithMilliseconds(record.UnixMs)} #{record.Id} {EventSentences.Of(record.Event).ReplaceLineEndings(" ")} "
+            + $"[{record.Rule}]{(record.By is { } by ? Asked(by) : "")}";
 
     private static string Asked(Requester by)
     {
-        var user = by.Login.Length > 0 && by.User.Length > 0 ? $"{by.Login} ({by.User})" : by.Name.Length > 0 ? by.Name : "somebody";
-        return $" asked for by "
+        var user = by.Login.Length > 0 && by.User.Length > 0 ? $"{by.Login} ({by.User})" : by.Name.Length > 0 ? by.Name : "an unknown user";
+        return " requested by "
             + $"{user}{(by.Address.Length > 0 ? $" from {by.Address}" : "")}{(by.Reason.Length > 0 ? $": {by.Reason.ReplaceLineEndings(" ")}" : "")}";
     }
 

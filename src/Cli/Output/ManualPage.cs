@@ -55,6 +55,7 @@ internal sealed class ManualPage(string program, string version)
             string usage = string.Join(' ', command.Arguments.Select(ClickHelp.Metavar).Prepend(words));
             text.Append($".SS {Quoted(usage)}\n");
             Paragraph(command.Description);
+            Paragraph(HelpDetails.Of(command));
             Options(command);
             foreach (string example in HelpExamples.Of(command)) Paragraph($"Example: {program} {example}");
         }

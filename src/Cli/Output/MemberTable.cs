@@ -153,7 +153,7 @@ public static class MemberTable
 
     private static string Note(SettingMap member) => string.Join("; ", new[]
     {
-        ClusterView.AbsentSince(member) is { } since ? $"absent since {since}" : SettingReader.Text(member.Section("raft")["note"]) ?? "",
+        ClusterView.AbsentSince(member) is { } since ? $"not reporting since {ApiTime.Text(since)}" : SettingReader.Text(member.Section("raft")["note"]) ?? "",
     }.Concat(Orders(member)).Where(static note => note.Length > 0));
 
     private static string Codes(SettingMap member) =>
@@ -172,7 +172,8 @@ public static class MemberTable
         }
 
         string Part(string name, string before) => SettingReader.Text(order[name]) is { Length: > 0 } text ? before + text : "";
-        return words + Part("by", " by ") + Part("until", " until ") + Part("reason", ": ");
+        var until = order["until"] is SettingScalar end ? " until " + ApiTime.Text(end) : "";
+        return words + Part("by", " by ") + until + Part("reason", ": ");
     }
 
     private static string Notes(ClusterView view) =>

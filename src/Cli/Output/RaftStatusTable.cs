@@ -77,20 +77,22 @@ public static class RaftStatusTable
     {
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null), needed = VoterArithmetic.Majority(voters);
         string count = string.Create(CultureInfo.InvariantCulture,
-            $"{answering} of {voters} voters answer, {needed} {(needed == 1 ? "vote is" : "votes are")} needed");
+            $"{answering} of {voters} voters respond, {needed} {(needed == 1 ? "vote is" : "votes are")} needed");
         if (answering < needed)
         {
-            return $"No quorum: {count}. Nothing can be decided until {needed - answering} more {(needed - answering == 1 ? "is" : "are")} back.";
+            return $"No quorum: {count}. Failover and configuration changes are impossible. "
+                + $"Start or reconnect {needed - answering} more {(needed - answering == 1 ? "voter" : "voters")}.";
         }
 
         return Text(document, "leader") is { Length: > 0 } leader
-            ? $"Quorum: {count}; {(answering - needed == 0 ? "none more may be lost" : string.Create(CultureInfo.InvariantCulture, $"{answering - needed} more may be lost"))}. {leader} leads the group in term {Text(document, "term")}."
-            : $"No leader of the group at this moment: {count}. An election is under way, or the Raft ports cannot reach each other.";
+            ? $"Quorum: {count}; {VoterArithmetic.Margin(answering - needed)}. "
+                + $"{leader} is the Raft leader in term {Text(document, "term")}."
+            : $"No Raft leader: {count}. A Raft election is in progress, or the voters cannot reach each other's Raft ports.";
     }
 
     private static string Role(SettingMap member) =>
         SettingReader.Boolean(member["answers"]) != true
-            ? "no answer"
+            ? "unreachable"
             : Text(member, "role") is { Length: > 0 } role ? char.ToUpperInvariant(role[0]) + role[1..] : "";
 
     private static string Contact(SettingMap member) => SettingReader.Number(member["last_contact_ms"]) is { } ms

@@ -11,7 +11,11 @@ public static class VoterArithmetic
     /// <summary>How many voters may be lost while all others answer.</summary>
     public static int Tolerated(int voters) => Math.Max(0, voters - Majority(voters));
 
-    /// <summary>"3 voters, 2 votes are needed, 1 loss is tolerated".</summary>
+    /// <summary>How many more voters can fail while the quorum holds.</summary>
+    public static string Margin(int spare) =>
+        spare == 0 ? "one more failure would lose the quorum" : $"{Count(spare, "more voter")} can fail";
+
+    /// <summary>"3 voters, 2 votes are needed, 1 failure is tolerated".</summary>
     public static string Describe(int voters) => string.Create(CultureInfo.InvariantCulture,
         $"{Count(voters, "voter")}, {Count(Majority(voters), "vote")} {(Majority(voters) == 1 ? "is" : "are")} needed, {Losses(Tolerated(voters))}");
 
@@ -19,7 +23,8 @@ public static class VoterArithmetic
     public static string Adding(string address, int voters)
     {
         int before = Tolerated(voters), after = Tolerated(voters + 1);
-        return $"With {address} the group has {Describe(voters + 1)}{(after == before ? " as before (an even number adds none)" : $" instead of {before}")}.";
+        return $"With {address}, the Raft group will have {Describe(voters + 1)}"
+            + (after == before ? ". An even number of voters does not improve fault tolerance." : $" instead of {before}.");
     }
 
     /// <summary>What removing a voter costs.</summary>
@@ -30,18 +35,19 @@ public static class VoterArithmetic
     {
         if (remaining.Count == 0)
         {
-            return $"{who} is the only voter: a group cannot be without one.";
+            return $"{who} is the only voter and cannot be removed.";
         }
 
         var text = $"Removing {who} leaves {string.Join(", ", remaining)}: {Describe(remaining.Count)}.";
         return answering < Majority(remaining.Count)
-            ? $"{text}\nOnly {answering} of them answer{(answering == 1 ? "s" : "")}: the group would have no quorum, and nobody could lead."
+            ? $"{text}\nOnly {answering} of these voters respond{(answering == 1 ? "s" : "")}. "
+                + "The Raft group would have no quorum, and no leader could be elected."
             : text;
     }
 
     private static string Losses(int tolerated) =>
-        tolerated == 0 ? "no loss is tolerated" : $"{Count(tolerated, "loss")} {(tolerated == 1 ? "is" : "are")} tolerated";
+        tolerated == 0 ? "no failure is tolerated" : $"{Count(tolerated, "failure")} {(tolerated == 1 ? "is" : "are")} tolerated";
 
     private static string Count(int number, string thing) =>
-        string.Create(CultureInfo.InvariantCulture, $"{number} {thing}{(number == 1 ? "" : thing.EndsWith('s') ? "es" : "s")}");
+        string.Create(CultureInfo.InvariantCulture, $"{number} {thing}{(number == 1 ? "" : "s")}");
 }

@@ -36,6 +36,7 @@ internal sealed class ClickHelp(string program) : SynchronousCommandLineAction
         var words = command.Arguments.Select(Metavar).Prepend("[OPTIONS]").Concat(command.Subcommands.Count > 0 ? ["COMMAND", "[ARGS]..."] : []);
         Append(text, prefix, new string(' ', prefix.Length), Wrap(string.Join(' ', words), Width - prefix.Length));
         Append(text.Append('\n'), "  ", "  ", Wrap(command.Description ?? "", Width - 2));
+        if (HelpDetails.Of(command) is { } details) Append(text.Append('\n'), "  ", "  ", Wrap(details, Width - 2));
         var examples = HelpExamples.Of(command);
         // Commands without an example are patronictl's, and keep its layout.
         if (examples.Count > 0 && command.Arguments.Count > 0)

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
+using System.Numerics;
 
 namespace Patroni.Raft.Cli.Parsing;
 
@@ -31,6 +32,12 @@ internal static class Values
         return option;
     }
 
+    /// <summary>A parser for whole numbers from 0. The library's own error would name a .NET type.</summary>
+    public static Func<ArgumentResult, T?> WholeNumber<T>(string name) where T : struct, INumber<T>, IMinMaxValue<T> =>
+        result => T.TryParse(result.Tokens[0].Value, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : Refuse<T?>(result, $"Invalid value for '{name}': '{result.Tokens[0].Value}' is not an integer from 0 to {T.MaxValue}.");
+
     /// <summary>An option with seconds, above 0 and at most a day.</summary>
     public static Option<double?> Seconds(string description, string name, params string[] aliases)
     {
@@ -38,7 +45,7 @@ internal static class Values
         option.CustomParser = result => double.TryParse(result.Tokens[0].Value, NumberStyles.Float, CultureInfo.InvariantCulture, out var number)
             ? number is > 0 and <= 86_400
                 ? number
-                : Refuse<double?>(result, $"{Invalid(option)}: {result.Tokens[0].Value} is not above 0 and at most 86400 seconds.")
+                : Refuse<double?>(result, $"{Invalid(option)}: {result.Tokens[0].Value} must be greater than 0 and at most 86400 seconds.")
             : Refuse<double?>(result, $"{Invalid(option)}: '{result.Tokens[0].Value}' is not a valid float.");
         return option;
     }
@@ -48,7 +55,7 @@ internal static class Values
     {
         var option = new Option<TimeSpan?>(name) { Description = description, HelpName = "AGE" };
         option.CustomParser = result => AgeOf(result.Tokens[0].Value) is { } age && age > TimeSpan.Zero
-            ? age : Refuse<TimeSpan?>(result, $"{Invalid(option)}: '{result.Tokens[0].Value}' is no length of time such as 90s, 15m, 2h or 3d.");
+            ? age : Refuse<TimeSpan?>(result, $"{Invalid(option)}: '{result.Tokens[0].Value}' is not a duration such as 90s, 15m, 2h or 3d.");
         return option;
     }
 

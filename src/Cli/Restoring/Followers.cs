@@ -21,7 +21,8 @@ internal static class Followers
             var view = await cluster.ReadAsync(cancellation);
             if (view.Leader is { } leader && ClusterView.Name(leader) != primary)
             {
-                throw new CliException($"{ClusterView.Name(leader)} was elected meanwhile, with the data that the cluster had before; look at 'list'");
+                throw new CliException($"{ClusterView.Name(leader)} was elected leader during the restore and has the "
+                    + "previous data, not the restored data. Check 'list'.");
             }
 
             var waiting = view.Members.Where(member => !IsOn(member, timeline, ClusterView.Name(member) == primary)).ToList();
@@ -30,7 +31,9 @@ internal static class Followers
                 foreach (var absent in view.All.Where(static member => ClusterView.AbsentSince(member) is not null).Select(ClusterView.Name))
                 {
                     terminal.Output.WriteLine(
-                        $"{absent} does not report. When it is back it is rewound; if 'list' says that it cannot be: patroni-raft reinit {view.Scope} {absent} --from-leader");
+                        $"{absent} is not reporting and will be rewound when it returns. "
+                            + "If 'list' then shows that the rewind failed, run: "
+                            + $"patroni-raft reinit {view.Scope} {absent} --from-leader");
                 }
 
                 return;
@@ -52,7 +55,7 @@ internal static class Followers
                         SettingMap.Empty.With("force", Yes()).With("from_leader", Yes()), cancellation);
                     if (answer.IsSuccess && copied.Add(ClusterView.Name(member)))
                     {
-                        terminal.Output.WriteLine($"{ClusterView.Name(member)} cannot be rewound and is copied anew");
+                        terminal.Output.WriteLine($"{ClusterView.Name(member)} cannot be rewound and is being re-cloned.");
                     }
                 }
             }

@@ -38,7 +38,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         await RequirePrimaryAsync(cancellation);
         if (copy.Note is { IsFilled: false } other && copy.IsBusy)
         {
-            throw new CliException($"data are being restored already, to {other.Target}, since {other.Begun.LocalDateTime:HH:mm:ss}; --cancel ends that");
+            throw new CliException($"A restore to {other.Target} has been running since {TimeText.Utc(other.Begun)}. "
+                + "Wait for it, or stop it with --cancel.");
         }
 
         var method = Method(name);
@@ -55,9 +56,10 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(unplanned!);
         }
 
-        terminal.Output.WriteLine($"The data of {settings.Scope} as of {target} are restored into {copy.DataDir}, by bootstrap.{method.Name}.");
-        terminal.Output.WriteLine("PostgreSQL goes on meanwhile, and nothing changes before you have looked at them and accepted them.");
-        Confirm("Do you want to begin?");
+        terminal.Output.WriteLine(
+            $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, using bootstrap.{method.Name}.");
+        terminal.Output.WriteLine("PostgreSQL keeps running. The cluster does not change until you run 'restore --accept'.");
+        Confirm("Start the restore?");
         using var interrupted = new CancellationTokenSource();
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal =>
         {
@@ -67,7 +69,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         string? problem;
         try
         {
-            terminal.Output.WriteLine("Waiting until the archive has everything up to now ...");
+            terminal.Output.WriteLine("Waiting for the current WAL to be archived ...");
             var (archived, behind) = await AskPostgresAsync(() => copy.ArchiveAsync(interrupted.Token));
             if (behind is not null)
             {
@@ -85,11 +87,11 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
         catch (OperationCanceledException)
         {
-            problem = "it was interrupted";
+            problem = "The restore was interrupted";
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problem = e.Message;
+            problem = $"The restore failed: {ErrorText.Of(e)}";
         }
 
         if (problem is not null)
@@ -111,27 +113,30 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     {
         if (copy.Note is not { } note)
         {
-            terminal.Output.WriteLine("Nothing is restored here. Begin with: patroni-raft restore --to '2026-12-23 21:10:00+00'");
+            terminal.Output.WriteLine(
+                "No restored copy exists on this node. To create a copy, run: patroni-raft restore --to TIME");
             return;
         }
 
         if (!note.IsFilled)
         {
-            terminal.Output.WriteLine($"{copy.DataDir} {(copy.IsBusy ? "is being filled" : "was begun and not finished")}: the data as of {note.Target}.");
-            terminal.Output.WriteLine("  patroni-raft restore --cancel      ends that and removes it");
+            terminal.Output.WriteLine(
+                $"The restore to {note.Target} in {copy.DataDir} {(copy.IsBusy ? "is in progress" : "did not finish")}.");
+            terminal.Output.WriteLine("  patroni-raft restore --cancel      stop the restore and delete the copy");
             return;
         }
 
         if (await copy.RecoverAsync(note, cancellation) is { } problem)
         {
-            throw new CliException($"the restored data cannot be used: {problem}");
+            throw new CliException($"The restored copy cannot be used: {problem}");
         }
 
         note = copy.Note!;
         var last = await copy.LastTransactionAsync(note, cancellation);
         terminal.Output.WriteLine(
-            $"The data as of {note.Target} are restored{(string.IsNullOrEmpty(last) ? "" : $"; their last transaction is of {last}")}. Look at them, on this "
-                + $"machine:");
+            $"The copy as of {note.Target} is "
+                + $"restored{(string.IsNullOrEmpty(last) ? "" : $" (last transaction: {last})")}. "
+                + "Inspect the copy on this machine:");
         terminal.Output.WriteLine($"  {copy.PsqlCommand(note)}");
         if (note.Timeline.IsKnown)
         {
@@ -139,9 +144,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         terminal.Output.WriteLine("Then choose:");
-        terminal.Output.WriteLine("  patroni-raft restore --accept      makes them the cluster's, with one restart; the former data are kept");
-        terminal.Output.WriteLine("  patroni-raft restore --to TIME     restores another time instead");
-        terminal.Output.WriteLine("  patroni-raft restore --cancel      removes them; nothing has changed");
+        terminal.Output.WriteLine("  patroni-raft restore --accept      restart the cluster on this copy and keep the previous data");
+        terminal.Output.WriteLine("  patroni-raft restore --to TIME     restore to a different time");
+        terminal.Output.WriteLine("  patroni-raft restore --cancel      delete the copy and leave the cluster unchanged");
     }
 
     /// <summary>Has the primary come back with the restored data, and sees the others follow.</summary>
@@ -150,15 +155,16 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         ClusterView view = await RequirePrimaryAsync(cancellation);
         if (copy.Note is not { IsFilled: true } note)
         {
-            throw new CliException("nothing is restored that could be accepted; begin with --to TIME");
+            throw new CliException("No complete restored copy exists on this node. Run 'restore --to TIME' first.");
         }
 
         var keptAt = copy.KeptAt(DateTimeOffset.UtcNow);
         var places = string.Join(" and ", copy.PlacesKept(keptAt));
         ClusterVerb.PrintMembers(view, terminal);
         terminal.Output.WriteLine(
-            $"{settings.Scope} goes back to {note.Target}: what was committed later is in it no more. PostgreSQL of {node.Name} restarts for it.");
-        terminal.Output.WriteLine($"The data that are in use now are kept in {places}.");
+            $"Cluster {settings.Scope} will be reset to {note.Target}. All later commits will be removed from the cluster. "
+                + $"PostgreSQL on {node.Name} will restart.");
+        terminal.Output.WriteLine($"The current data will be kept in {places}.");
         Confirm("Are you sure?");
         if (await copy.FinishAsync(keptAt, cancellation) is { } problem)
         {
@@ -177,16 +183,18 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             SettingMap.Empty.With("restored", new SettingScalar("true", SettingScalarKind.Boolean)), cancellation), terminal);
         if (!answer.IsSuccess)
         {
-            throw new CliException($"{answer.Body.Trim()}. The cluster has the data that it had; the restored ones are still there");
+            throw new CliException($"{answer.Body.Trim().TrimEnd('.')}. The cluster still has its previous data, "
+                + "and the restored copy still exists.");
         }
 
         // Whoever stops waiting leaves nothing undone here.
         copy.Remove();
-        terminal.Output.WriteLine($"{node.Name} has the data as of {note.Target}. Its former data are in {places}: remove them when nobody misses anything.");
+        terminal.Output.WriteLine($"{node.Name} now has the data as of {note.Target}. The previous data is in {places}. "
+            + "Delete the previous data when you no longer need it.");
         await Followers.SeeThemFollowAsync(cluster, node.Name.Value, data.Timeline.Value, terminal, cancellation);
         terminal.Output.WriteLine(
-            $"Success: {settings.Scope} is back at {note.Target}. Make a new backup now: a replica that is made from an older one may have what was left "
-                + $"behind");
+            $"Success: {settings.Scope} was restored to {note.Target}. Take a new backup now: "
+                + "a replica created from an older backup may contain the discarded transactions.");
     }
 
     /// <summary>Removes the copy.</summary>
@@ -194,7 +202,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     {
         if (copy.Note is null)
         {
-            throw new CliException("nothing is restored here");
+            throw new CliException("No restored copy exists on this node.");
         }
 
         if (copy.Remove() is { } left)
@@ -202,7 +210,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(left);
         }
 
-        terminal.Output.WriteLine("Success: the restored data are removed; the cluster has the data that it had");
+        terminal.Output.WriteLine("Success: the restored copy was deleted. The cluster is unchanged.");
         return Task.CompletedTask;
     }
 
@@ -215,9 +223,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
         var view = await cluster.ReadAsync(cancellation);
         var leader = view.Leader is { } member ? ClusterView.Name(member) : null;
-        return leader is null ? throw new CliException($"{settings.Scope} has no primary: see \"A new cluster from a backup\" in docs/backup.md")
-            : leader != node.Name.Value ? throw new CliException($"{leader} is the primary: run this there, or switch over to {node.Name} first")
-            : view.IsPaused ? throw new CliException("the cluster is paused, and the other members would not follow; resume it first")
+        return leader is null ? throw new CliException($"{settings.Scope} has no primary. To create a cluster from a backup, see docs/backup.md.")
+            : leader != node.Name.Value ? throw new CliException($"{leader} is the primary. Run this command there, or switch over to {node.Name} first.")
+            : view.IsPaused ? throw new CliException("The cluster is paused, so the replicas would not follow the restore. Run 'resume' first.")
             : view;
     }
 
@@ -227,10 +235,10 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         var known = string.Join(", ", all.Select(static method => method.Name));
         return name is not null
             ? all.FirstOrDefault(method => method.Name == name)
-                ?? throw new CliException($"bootstrap.{name} has no command{(known.Length > 0 ? $"; there is {known}" : "")}")
+                ?? throw new CliException($"bootstrap.{name} has no command{(known.Length > 0 ? $". Available methods: {known}" : "")}")
             : node.Bootstrap.Method ?? (all is [var only] ? only : throw new CliException(all.IsEmpty
-                ? "nothing says how a backup is restored: add a section with a command below bootstrap, as in docs/backup.md"
-                : $"choose with --method who restores the backup: {known}"));
+                ? "No restore method is configured. Add a section with a command under bootstrap (see docs/backup.md)."
+                : $"Several restore methods are configured. Select one with --method: {known}"));
     }
 
     private void Confirm(string question)
@@ -252,7 +260,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             catch (Exception e) when (e is DbException or SocketException or TimeoutException)
             {
                 // It leads the cluster, so it runs; a busy machine may take longer than a login should.
-                if (Environment.TickCount64 - begun > PatienceMs) throw new CliException($"PostgreSQL on this machine does not answer: {e.Message}");
+                if (Environment.TickCount64 - begun > PatienceMs)
+                    throw new CliException($"Cannot query PostgreSQL on this machine: {ErrorText.Of(e)}. Check the PostgreSQL log.");
             }
         }
     }

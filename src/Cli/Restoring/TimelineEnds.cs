@@ -13,7 +13,7 @@ internal static class TimelineEnds
         var answer = await cluster.Api.GetAsync("/history", cancellation);
         if (answer.Json is not SettingList rows || !answer.IsSuccess)
         {
-            throw new CliException($"the node answered GET /history with {answer.Status}: {answer.Body.Trim()}");
+            throw answer.Unexpected();
         }
 
         var ends = new Dictionary<TimelineId, DateTimeOffset>();

@@ -27,7 +27,8 @@ internal static class CheckVerb
             var check = ClusterChecks.All.First(one => one.Name == parsed.GetValue(name));
             try
             {
-                if (parsed.GetValue(member) is not null && !check.TakesMember) throw new CliException("it asks about the whole cluster; leave out --member");
+                if (parsed.GetValue(member) is not null && !check.TakesMember) throw new CliException(
+                    "This check applies to the whole cluster. Omit --member.");
                 var (warn, alarm) = (Range(parsed.GetValue(warning), check), Range(parsed.GetValue(critical), check));
                 using var cluster = client.Open(parsed);
                 var (status, line) = check.Judge(await check.MeasureAsync(new(cluster, parsed.GetValue(member), stop)), warn, alarm);
@@ -45,5 +46,6 @@ internal static class CheckVerb
 
     private static AlertRange? Range(string? text, ClusterCheck check) => text is null ? null
         : AlertRange.Parse(text, check.IsSize)
-            ?? throw new CliException($"'{text}' is no range; write [@][start:][end], for example {(check.IsSize ? "16MB" : "1:")}");
+            ?? throw new CliException(
+                $"'{text}' is not a valid range. Use [@][start:][end], for example {(check.IsSize ? "16MB" : "1:")}");
 }

@@ -151,7 +151,8 @@ internal static class ClusterRoleVerbs
     {
         if (await SiteStatus.OfAsync(cluster, view.Leader, cancellation) is { Token: { } token })
         {
-            terminal.Output.WriteLine($"To promote the other site without losing anything, run there: promote-cluster --token {token}");
+            terminal.Output.WriteLine(
+                $"To promote the other cluster without data loss, run there: promote-cluster --token {token}");
         }
     }
 
@@ -195,9 +196,8 @@ internal static class ClusterRoleVerbs
         catch (CliException silence)
         {
             // The nodes go on with what was asked of them, also when nobody here hears of it any more.
-            return new(
-                $"{silence.Message}. {scope} may still {(wish.IsDemotion ? "demote its primary: " : "be promoted: ")}look at 'dr status' as soon as its nodes "
-                    + $"can be asked{(wish.IsDemotion ? "; 'promote-cluster' takes the change back" : "")}");
+            return new($"{silence.Message}\nCluster {scope} may still be {wish.Verb}ed. Run 'dr status' when its nodes are reachable."
+                + (wish.IsDemotion ? " To undo the demotion, run 'promote-cluster'." : ""));
         }
     }
 
@@ -214,14 +214,13 @@ internal static class ClusterRoleVerbs
             // Only what was seen: when the primary has stopped in this very moment the configuration has another version.
             var back = await cluster.Api.ChangeAsync(ClusterView.Api(view.Leader!), HttpMethod.Patch, "/config",
                 SettingMap.Empty.With("standby_cluster", new SettingNull()), cancellation, version);
-            return new(
-                $"{scope} has not stopped its primary {after}; {(back.Status == 200 ? "its configuration is as it was before" : $"its configuration could "
-                    + $"not be taken back ({back.Status}): look at 'dr status'")}");
+            return new($"Cluster {scope} has not stopped its primary {after}. " + (back.Status == 200
+                ? "The demotion was cancelled and the configuration was reverted. Check the leader's agent log."
+                : $"The demotion could not be cancelled (HTTP {back.Status}) and may still happen. Run 'dr status'."));
         }
 
-        return new(
-            $"the configuration of {scope} is changed, but its leader is not a {wish.TargetRole} {after}; "
-                + $"{(wish.IsDemotion ? "'promote-cluster' takes the change back" : "look at 'list' and at the leader's log")}");
+        return new($"The configuration of cluster {scope} was changed, but the leader is not a {wish.TargetRole} {after}. "
+            + (wish.IsDemotion ? "To undo the demotion, run 'promote-cluster'." : "Check 'list' and the leader's agent log."));
     }
 
     /// <summary>Nodes that cannot be asked for a moment go on with what was asked of them, and so does the waiting.</summary>

@@ -21,7 +21,7 @@ internal static class ClusterVerb
     public static Option<int?> Group()
     {
         var group = Values.Integer("--group", "Citus group");
-        group.Validators.Add(static result => result.AddError("--group is for Citus clusters, which this program does not manage; leave it out."));
+        group.Validators.Add(static result => result.AddError("Citus clusters are not supported. Omit --group."));
         return group;
     }
 

@@ -22,7 +22,7 @@ internal sealed class ConfigEditor : IDisposable
         var start = Command();
         try
         {
-            using var process = Process.Start(start) ?? throw new CliException($"{start.FileName} cannot be started");
+            using var process = Process.Start(start) ?? throw new CliException($"Cannot start the editor {start.FileName}. Check EDITOR.");
             await process.WaitForExitAsync(cancellation);
             if (process.ExitCode != 0)
             {
@@ -31,7 +31,8 @@ internal sealed class ConfigEditor : IDisposable
         }
         catch (System.ComponentModel.Win32Exception e)
         {
-            throw new CliException($"{start.FileName} cannot be started: {new System.ComponentModel.Win32Exception(e.NativeErrorCode).Message}");
+            throw new CliException($"Cannot start the editor {start.FileName}: "
+                + $"{new System.ComponentModel.Win32Exception(e.NativeErrorCode).Message}. Check EDITOR.");
         }
 
         try
@@ -48,7 +49,7 @@ internal sealed class ConfigEditor : IDisposable
     public string Keep()
     {
         keep = true;
-        return $"\nYour text is kept in {file}";
+        return $"\nYour edits are saved in {file}";
     }
 
     /// <inheritdoc/>

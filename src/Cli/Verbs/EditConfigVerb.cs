@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
@@ -30,7 +31,11 @@ internal static class EditConfigVerb
         var replace = new Option<string?>("--replace") { Description = "Apply configuration from file, replacing existing configuration. Use - for stdin." };
         var history = new Option<bool>("--history") { Description = "Show the configuration history and change nothing" };
         var revert = new Option<long?>("--revert")
-        { Description = "Revert to this version of the configuration (see --history)", HelpName = "VERSION" };
+        {
+            Description = "Revert to this version of the configuration (see --history)",
+            HelpName = "VERSION",
+            CustomParser = Values.WholeNumber<long>("--revert"),
+        };
         var command = new Command("edit-config", "Edit cluster configuration")
             { name, ClusterVerb.Group(), quiet, set, pg, apply, replace, history, revert, force };
         root.Subcommands.Add(command);
@@ -40,7 +45,7 @@ internal static class EditConfigVerb
             using var opened = cluster;
             if (parsed.GetValue(history))
             {
-                terminal.Output.Write(ConfigHistoryTable.Render(view.Scope, await VersionsAsync(cluster, stop), TimeZoneInfo.Local));
+                terminal.Output.Write(ConfigHistoryTable.Render(view.Scope, await VersionsAsync(cluster, stop)));
                 return 0;
             }
 
@@ -82,7 +87,7 @@ internal static class EditConfigVerb
         var answer = await cluster.Api.GetAsync("/config/history", cancellation);
         return answer is { IsSuccess: true, Json: SettingMap document }
             ? [.. ((document["versions"] as SettingList)?.Items ?? []).OfType<SettingMap>()]
-            : throw new CliException($"the node answered GET /config/history with {answer.Status}: {answer.Body.Trim()}");
+            : throw answer.Unexpected();
     }
 
     private static async Task<SettingMap> FormerAsync(ClusterClient cluster, long version, SettingMap present, CancellationToken cancellation)
@@ -91,7 +96,7 @@ internal static class EditConfigVerb
         if (versions.Find(one => SettingReader.Integer(one["version"]) == version) is not { } found)
         {
             throw new CliException(
-                $"there is no configuration {version} any more, or there never was; kept are "
+                $"Version {version} is not in the configuration history. Available versions: "
                     + $"{string.Join(", ", versions.Select(static one => SettingReader.Text(one["version"])))}");
         }
 

@@ -20,7 +20,8 @@ internal static class EventsVerb
             "Keep printing new events. Reconnect to another node if a node fails" };
         var since = new Option<string?>("--since")
         { Description = "Show only events after this event number, time (ISO 8601) or age (15m, 2h)", HelpName = "ID|TIME|AGE" };
-        var limit = new Option<int?>("--limit") { Description = "Show only the newest N events", HelpName = "N" };
+        var limit = new Option<int?>("--limit")
+        { Description = "Show only the newest N events", HelpName = "N", CustomParser = Values.WholeNumber<int>("--limit") };
         var format = new Option<string>("--format")
         {
             Description = "Output format: pretty (one sentence per line) or json (one object per line)", HelpName = "FORMAT",
@@ -30,19 +31,12 @@ internal static class EventsVerb
         { Description =
             "Show only operator requests, with user, address and reason. Requires credentials for changing the cluster" };
         format.AcceptOnlyFromAmong("pretty", "json");
-        limit.Validators.Add(result =>
-        {
-            if (result.GetValueOrDefault<int?>() < 0)
-            {
-                result.AddError("--limit must be a whole number from 0");
-            }
-        });
         var command = new Command("events", "Show the event log of the cluster") { follow, since, limit, audit, format };
         command.SetAction(async (parsed, stop) =>
         {
             var start = Since(parsed.GetValue(since));
             using var cluster = client.Open(parsed);
-            Func<EventRecord, string> line = parsed.GetValue(format) == "json" ? EventLines.Json : record => EventLines.Text(record, TimeZoneInfo.Local);
+            Func<EventRecord, string> line = parsed.GetValue(format) == "json" ? EventLines.Json : EventLines.Text;
             var isAudit = parsed.GetValue(audit);
             void Print(EventRecord record)
             {
@@ -59,7 +53,7 @@ internal static class EventsVerb
                 stop);
             if (!answer.IsSuccess)
             {
-                throw new CliException($"the node answered GET /events with {answer.Status}: {answer.Body.Trim()}");
+                throw answer.Unexpected();
             }
 
             var (events, last) = ReplicatedState.ParseEvents(answer.Body);
@@ -98,8 +92,11 @@ internal static class EventsVerb
             return (0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)age.TotalMilliseconds);
         }
 
-        return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeLocal, out var at)
+        // Accepts the times that this command prints.
+        var time = text.Replace(" UTC", "Z", StringComparison.Ordinal);
+        return DateTimeOffset.TryParse(time, CultureInfo.InvariantCulture, DateTimeStyles.AssumeLocal, out var at)
             ? (0, at.ToUnixTimeMilliseconds())
-            : throw new CliException($"--since is neither the number of an event nor a time nor an age: '{text}' (write 412, 2026-09-24T12:00:00Z, or 15m)", 2);
+            : throw new CliException($"Invalid value for '--since': '{text}'. Use an event number (412), "
+                + "a time (2026-09-24T12:00:00Z) or an age (15m).", 2);
     }
 }

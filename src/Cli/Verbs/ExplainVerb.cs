@@ -4,6 +4,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
@@ -19,12 +20,20 @@ internal static class ExplainVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var which = new Argument<int?>("N") { Description =
-            "Leader change to explain: 1 is the latest, 2 is the previous change", Arity = ArgumentArity.ZeroOrOne };
+        var which = new Argument<int?>("N")
+        {
+            Description = "Leader change to explain: 1 is the latest, 2 is the previous change",
+            Arity = ArgumentArity.ZeroOrOne,
+            CustomParser = Values.WholeNumber<int>("N"),
+        };
         var epoch = new Option<string?>("--epoch") { Description =
             "Explain the leader change that started this epoch, for example 1.415", HelpName = "EPOCH" };
-        var timeline = new Option<long?>("--timeline") { Description =
-            "Explain the leader change that created this timeline", HelpName = "TL" };
+        var timeline = new Option<long?>("--timeline")
+        {
+            Description = "Explain the leader change that created this timeline",
+            HelpName = "TL",
+            CustomParser = Values.WholeNumber<long>("--timeline"),
+        };
         var list = new Option<bool>("--list", "-l") { Description = "List the leader changes in the event log" };
         var format = Format();
         var command = new Command("explain", "Explain the last failover or switchover, "
@@ -43,7 +52,7 @@ internal static class ExplainVerb
             var stories = LeadershipStories.Tell(events);
             if (parsed.GetValue(list))
             {
-                terminal.Output.Write(parsed.GetValue(format) == "json" ? Text(new(null, stories)) : StoryText.RenderList(stories, TimeZoneInfo.Local));
+                terminal.Output.Write(parsed.GetValue(format) == "json" ? Text(new(null, stories)) : StoryText.RenderList(stories));
                 return 0;
             }
 
@@ -51,7 +60,7 @@ internal static class ExplainVerb
             var explanation = chosen is not null
                 ? new Explanation(null, [chosen])
                 : new Explanation(await NowAsync(cluster, survey, events, stop), [.. stories.Take(1)]);
-            terminal.Output.Write(parsed.GetValue(format) == "json" ? Text(explanation) : StoryText.Render(explanation, TimeZoneInfo.Local));
+            terminal.Output.Write(parsed.GetValue(format) == "json" ? Text(explanation) : StoryText.Render(explanation));
             return 0;
         });
         root.Subcommands.Add(command);
@@ -77,22 +86,23 @@ internal static class ExplainVerb
 
     private static LeadershipStory? Choose(ImmutableArray<LeadershipStory> stories, int? which, string? epoch, long? timeline)
     {
-        string known = stories.IsEmpty ? "none" : $"1 to {stories.Length}, see 'explain --list'";
+        string known = stories.IsEmpty ? "none" : $"1 to {stories.Length}";
         if (which is { } number)
         {
             return stories.FirstOrDefault(story => story.Ago == number)
-                ?? throw new CliException($"the event log knows no change of leadership {number} (known: {known})");
+                ?? throw new CliException(
+                    $"The event log has no leader change {number} (available: {known}). Run 'explain --list'.");
         }
 
         if (epoch is not null)
         {
             return stories.FirstOrDefault(story => story.Epoch?.ToString() == epoch)
-                ?? throw new CliException($"the event log knows no leadership with epoch {epoch} (see 'explain --list')");
+                ?? throw new CliException($"The event log has no leader change with epoch {epoch}. Run 'explain --list'.");
         }
 
         return timeline is { } number2
             ? stories.FirstOrDefault(story => story.Timeline.IsKnown && story.Timeline.Value == number2)
-                ?? throw new CliException($"the event log knows no promotion to timeline {number2} (see 'explain --list')")
+                ?? throw new CliException($"The event log has no promotion to timeline {number2}. Run 'explain --list'.")
             : null;
     }
 
@@ -101,6 +111,6 @@ internal static class ExplainVerb
     {
         var answer = (survey.Best is { } best ? await cluster.Api.TryGetAsync(best, path, cancellation) : null)
             ?? await cluster.Api.GetAsync(path, cancellation);
-        return answer.IsSuccess ? answer.Body : throw new CliException($"the node answered GET {path} with {answer.Status}: {answer.Body.Trim()}");
+        return answer.IsSuccess ? answer.Body : throw answer.Unexpected();
     }
 }

@@ -75,18 +75,19 @@ internal sealed class GenerateOptions
         if (target.User.Password is null)
         {
             notes.Add(
-                $"no password of {target.User.Username} is known; write postgresql.authentication.superuser.password unless pg_hba.conf lets the agent in "
-                    + $"without one");
+                $"No password was given for {target.User.Username}. Set postgresql.authentication.superuser.password, "
+                    + "unless pg_hba.conf lets the agent connect without a password.");
         }
 
         if (instance.InRecovery)
         {
-            notes.Add("this PostgreSQL is a standby; begin with the primary, and let this node clone from it or join with its data");
+            notes.Add("This PostgreSQL server is a standby. Start the agent on the primary first. "
+                + "This node can then join with its data, or clone the primary.");
         }
 
         if (instance.ReplicationRoles.IsEmpty)
         {
-            notes.Add("there is no role for replication; create one: CREATE ROLE replicator REPLICATION LOGIN PASSWORD '...'");
+            notes.Add("No replication role exists. Run: CREATE ROLE replicator REPLICATION LOGIN PASSWORD '...'");
         }
 
         return Write(ConfigurationTemplate.Of(instance, target, Context(), EnvironmentSettings()), parsed.GetValue(running), notes, terminal);
@@ -127,7 +128,7 @@ internal sealed class GenerateOptions
         var problems = new List<ConfigurationProblem>();
         if (ConfigurationFiles.Parse(text, "generated", problems) is { } document)
         {
-            notes.AddRange(ConfigurationTemplate.Unfinished(document).Select(path => $"{path} must be written: it says {ConfigurationTemplate.ToDo}"));
+            notes.AddRange(ConfigurationTemplate.Unfinished(document).Select(path => $"Replace {ConfigurationTemplate.ToDo} in {path}."));
         }
 
         if (file is null)
@@ -137,7 +138,7 @@ internal sealed class GenerateOptions
         else
         {
             WriteNew(file, text);
-            terminal.Output.WriteLine($"{file} was written; check it with: patroni-raft --validate-config {file}");
+            terminal.Output.WriteLine($"Wrote {file}. Check the file with: patroni-raft --validate-config {file}");
             if (OwnerNote(file) is { } owner) notes.Add(owner);
         }
 
@@ -151,13 +152,15 @@ internal sealed class GenerateOptions
 
     /// <summary>What root has to do with a file that only its owner may read; <c>null</c> for everybody else.</summary>
     internal static string? OwnerNote(string file) => Environment.IsPrivilegedProcess
-        ? $"{file} belongs to root; give it to the user of PostgreSQL, who runs the agent: chown postgres: {file}"
+        ? $"{file} is owned by root, so the agent cannot read the file. Run: chown postgres: {file}"
         : null;
 
     /// <summary>Writes a configuration, which holds passwords. It never replaces a file that somebody wrote.</summary>
     /// <exception cref="CliException">There is one, or none can be written.</exception>
     internal static void WriteNew(string file, string text)
     {
+        if (file.Length == 0) throw new CliException("The path of the output file is empty.", 2);
+        var existed = Path.Exists(file);
         try
         {
             using var stream = new FileStream(file,
@@ -168,7 +171,9 @@ internal sealed class GenerateOptions
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new CliException($"{file} cannot be written: {e.Message}");
+            throw new CliException(existed
+                ? $"{file} already exists. Remove the file, or choose another path."
+                : $"Cannot write the configuration file: {ErrorText.Of(e)}. Check the directory and its permissions.");
         }
     }
 }

@@ -34,7 +34,7 @@ internal static class InformationVerbs
             var answer = await cluster.Api.GetAsync("/history", stop);
             if (answer.Json is not SettingList history || !answer.IsSuccess)
             {
-                throw new CliException($"the node answered GET /history with {answer.Status}: {answer.Body.Trim()}");
+                throw answer.Unexpected();
             }
 
             terminal.Output.Write(HistoryTable.Render(history, parsed.GetValue(format)!));
@@ -75,7 +75,7 @@ internal static class InformationVerbs
     private static string Versions(SettingMap? status)
     {
         var postgres = SettingReader.Integer(status?["server_version"]) is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
-        return status is null ? "failed to get version: no answer" : $"Patroni {SettingReader.Text(status.Find("patroni.version"))}{postgres}";
+        return status is null ? "failed to get version: no response" : $"Patroni {SettingReader.Text(status.Find("patroni.version"))}{postgres}";
     }
 
     private static Command Dsn(ClientOptionSet client, Terminal terminal)
@@ -129,7 +129,7 @@ internal static class InformationVerbs
             // The older word for a primary: libpq knows it since version 10.
             _ when role != "standby-leader" && (role == "primary" || view.Leader is not { } leader || ClusterView.Role(leader) != "standby_leader") =>
                 "read-write",
-            _ => throw new CliException("No URI can tell the standby leader from the other standbys; leave --all away"),
+            _ => throw new CliException("A multi-host URI cannot select the standby leader. Omit --all."),
         };
         var hosts = view.All.Where(static m => SettingReader.Text(m["host"]) is { Length: > 0 })
             .OrderBy(m => wanted == "any" ? 0 : (m == view.Leader) == (wanted == "read-write") ? 0 : 1)

@@ -40,7 +40,9 @@ internal static class MemberSelection
         if (view.All.FirstOrDefault(m => names.Contains(ClusterView.Name(m)) && ClusterView.AbsentSince(m) is not null) is { } absent)
         {
             throw new CliException(
-                $"{ClusterView.Name(absent)} is absent since {ClusterView.AbsentSince(absent)}, so that it cannot be asked to {action}");
+                $"Cannot {action} {ClusterView.Name(absent)}: "
+                    + $"the member has not reported since {ApiTime.Text(ClusterView.AbsentSince(absent))}. "
+                    + "Check its agent and host.");
         }
 
         var chosen = names;
@@ -106,7 +108,7 @@ internal static class MemberSelection
 
         if (failed > 0)
         {
-            throw new CliException($"{failed} of {members.Count} members did not answer");
+            throw new CliException($"{failed} of {members.Count} members did not respond.");
         }
 
         return refused ? 1 : 0;
@@ -115,7 +117,8 @@ internal static class MemberSelection
     /// <summary>The API of a member by name.</summary>
     /// <exception cref="CliException">It has none.</exception>
     public static Uri Api(ClusterView view, string name) =>
-        ClusterView.Api(Find(view, name)) ?? throw new CliException($"{name} has no REST API address");
+        ClusterView.Api(Find(view, name)) ?? throw new CliException(
+            $"{name} has no REST API address. Check restapi.connect_address on that node.");
 
     /// <summary>Prints how an operation on one member ended; true when it was accepted.</summary>
     public static bool Report(ApiAnswer answer, string member, string action, Terminal terminal, bool silentSuccess = false)

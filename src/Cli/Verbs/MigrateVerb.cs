@@ -41,7 +41,7 @@ internal static class MigrateVerb
         {
             ({ } file, null) => CheckAsync(file, parsed.GetValue(dynamic), parsed.GetValue(output), () => client.Open(parsed, file), terminal, stop),
             (null, { } file) => LeaveAsync(file, terminal, stop),
-            _ => throw new CliException("either --check or --leave is needed", 2),
+            _ => throw new CliException("Use either --check FILE or --leave FILE.", 2),
         });
         root.Subcommands.Add(command);
     }
@@ -54,9 +54,11 @@ internal static class MigrateVerb
         var variables = ConfigurationRequest.ProcessEnvironment();
         SettingMap environment = EnvironmentVariables.Read(variables, new List<ConfigurationProblem>(), new List<string>());
         SettingMap merged = old.Merge(environment);
-        string scope = SettingReader.Text(merged["scope"]) ?? throw new CliException($"{file} has no 'scope', and PATRONI_SCOPE is not set here");
+        string scope = SettingReader.Text(merged["scope"]) ?? throw new CliException(
+            $"The cluster name is missing. Set 'scope' in {file}, or set PATRONI_SCOPE.");
         target ??= Path.Combine(Configurations, scope + ".yml");
-        if (Path.Exists(target)) throw new CliException($"{target} exists, and is left as it is; remove it, or name another one with --output");
+        if (Path.Exists(target)) throw new CliException(
+            $"{target} already exists. Remove the file, or choose another path with --output.");
 
         (IReadOnlyList<string>? others, dynamic, bool isBefore4, string? silence) =
             await AskAsync(open, scope, SettingReader.Text(merged["name"]), dynamic, cancellation);
@@ -72,7 +74,8 @@ internal static class MigrateVerb
 
         string stores = string.Join("', '", StoreExchange.StoresOf(old));
         terminal.Output.WriteLine(
-            $"{target} was written: {(stores.Length == 0 ? "a section 'raft'" : $"'raft' in the place of '{stores}'")}, everything else as in {file}.");
+            $"Wrote {target}: "
+                + $"a copy of {file} with {(stores.Length == 0 ? "a new 'raft' section" : $"'raft' in place of '{stores}'")}.");
         terminal.Output.Write(report.Render());
         foreach (string note in VariableNotes.Of(old, variables)) terminal.Error.WriteLine($"Note: {note}");
         foreach (string warning in read.Configuration is { } node ? SecurityWarnings.Lines(node) : [])
@@ -81,8 +84,8 @@ internal static class MigrateVerb
         if (GenerateOptions.OwnerNote(target) is { } owner) terminal.Error.WriteLine($"Note: {owner}");
         if (report.Refused.Count == 0) return 0;
         terminal.Error.WriteLine(
-            $"Error: {report.Refused.Count} {(report.Refused.Count == 1 ? "setting is" : "settings are")} refused; after correcting them ask: patroni-raft "
-                + $"--validate-config {target} -i");
+            $"Error: {report.Refused.Count} {(report.Refused.Count == 1 ? "setting" : "settings")} must be corrected. "
+                + $"Then run: patroni-raft --validate-config {target} -i");
         return 1;
     }
 
@@ -95,7 +98,7 @@ internal static class MigrateVerb
         string log = node.Raft.DataDirectory, aside = $"{log}.left-{DateTime.UtcNow:yyyyMMddTHHmmss}";
         try
         {
-            string? refusal = RaftDirectory.IsInUse(log) ? $"the agent of {node.Name} runs; pause the cluster, then stop it"
+            string? refusal = RaftDirectory.IsInUse(log) ? $"The agent of {node.Name} is still running. Pause the cluster, then stop the agent"
                 : await WhyNeededAsync(node, ClientConfiguration.Load(file, request.Environment, Environment.CurrentDirectory).Configuration!, cancellation)
                 ?? (node.Postgresql is { } local ? Departure.Leave(local.DataDirectory, local.ConfigDirectory) : null);
             if (refusal is not null) throw new CliException($"{refusal}. Nothing was changed.");
@@ -103,12 +106,12 @@ internal static class MigrateVerb
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new CliException($"{e.Message}. Do not start the agent: correct this, and give the command again");
+            throw new CliException(
+                $"The cleanup failed: {ErrorText.Of(e)}. Do not start the agent. Fix the cause, then run this command again.");
         }
 
-        terminal.Output.WriteLine(
-            $"{node.Name} has left its group. PostgreSQL runs on without a guard.{(Directory.Exists(aside) ? $" The group's log is kept in {aside}; remove "
-                + $"it when you like." : "")}");
+        terminal.Output.WriteLine($"{node.Name} has left its Raft group. PostgreSQL was not stopped, and no longer has a guard."
+            + (Directory.Exists(aside) ? $" The Raft log was moved to {aside} and can be deleted." : ""));
         return 0;
     }
 
@@ -121,14 +124,14 @@ internal static class MigrateVerb
     {
         bool[] answers = await Task.WhenAll(node.Raft.Partners.Select(partner => ListensAsync(partner, cancellation)));
         if (Array.IndexOf(answers, true) is var first and >= 0)
-            return $"the group goes on: the agent at {node.Raft.Partners[first]} runs; pause the cluster, then stop all of its agents";
+            return $"The agent at {node.Raft.Partners[first]} is still running. Pause the cluster, then stop all agents";
         if (node.Postgresql is not { } local || InstanceProcesses.Scan(local.DataDirectory).IsEmpty) return null;
         Uri own = client.Urls[0];
         using var api = new ApiClient([own], client.Ctl, insecure: false, node.Source);
         SettingMap? status = (await api.TryGetAsync(own, "/patroni", cancellation))?.Json as SettingMap;
         return status?["patroni"] is SettingMap && status["raft"] is null
             ? null
-            : $"PostgreSQL runs, and no agent of Patroni's answers at {own}; start it first";
+            : $"PostgreSQL is running, but Patroni does not respond at {own}. Start Patroni first";
     }
 
     private static async Task<bool> ListensAsync(HostPort address, CancellationToken cancellation)
@@ -169,8 +172,9 @@ internal static class MigrateVerb
         catch (CliException silent)
         {
             return (null, dynamic, true,
-                $"the running cluster was not asked for its nodes{(dynamic is null ? " and its dynamic configuration, which --dcs may give" : "")}: "
-                    + $"{silent.Message}");
+                "Could not read the member "
+                    + $"list{(dynamic is null ? " and the dynamic configuration (use --dcs FILE)" : "")} from the running "
+                    + $"cluster. {silent.Message}");
         }
     }
 

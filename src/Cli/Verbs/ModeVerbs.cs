@@ -89,13 +89,14 @@ internal static class ModeVerbs
     {
         if (view.Leader is not { } leader || ClusterView.Name(leader) != member)
         {
-            return $"Are you sure you want to stop PostgreSQL of {member} and keep it stopped?";
+            return $"Are you sure you want to stop PostgreSQL on {member} and keep it stopped?";
         }
 
         var told = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).Json as SettingMap;
         var canFollow = ((told?["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>().Any(one => SettingReader.Boolean(one["fit"]) == true);
         return canFollow
-            ? $"{member} is the primary: its PostgreSQL is stopped, and another member takes over. Are you sure?"
-            : $"{member} is the primary, and no other member could take over: nobody can write until you end the fence. Are you sure?";
+            ? $"{member} is the primary. The fence will stop PostgreSQL on {member} and cause a failover. Are you sure?"
+            : $"{member} is the primary, and no other member can take over. "
+                + "The cluster will accept no writes until you run 'unfence'. Are you sure?";
     }
 }

@@ -14,8 +14,8 @@ internal static class NodeVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        root.Subcommands.Add(Node("run", "Run the agent that manages PostgreSQL on this node", witness: false, terminal));
-        root.Subcommands.Add(Node("witness", "Run a witness: a Raft voter without PostgreSQL", witness: true, terminal));
+        root.Subcommands.Add(Node("run", "Run the agent that manages PostgreSQL on this node", witness: false, client, terminal));
+        root.Subcommands.Add(Node("witness", "Run a witness: a Raft voter without PostgreSQL", witness: true, client, terminal));
 
         var version = new Option<bool>("--version") { Description = "Show the version" };
         var validate = new Option<string?>("--validate-config")
@@ -58,11 +58,11 @@ internal static class NodeVerbs
                 return done;
             }
 
-            throw new CliException("a command is missing; 'patroni-raft --help' shows them", 2);
+            throw new CliException("Missing command. Run 'patroni-raft --help' for the list of commands.", 2);
         });
     }
 
-    private static Command Node(string verb, string description, bool witness, Terminal terminal)
+    private static Command Node(string verb, string description, bool witness, ClientOptionSet client, Terminal terminal)
     {
         var file = new Argument<string?>("CONFIG")
         { Description = "Configuration file or directory (default: the value of -c, or only the PATRONI_* variables)", Arity = ArgumentArity.ZeroOrOne };
@@ -72,7 +72,7 @@ internal static class NodeVerbs
         checks.AddTo(command);
         command.SetAction((parsed, _) =>
         {
-            var request = Request(parsed.GetValue(file), parsed.GetValue(name), parsed.GetValue(set), witness);
+            var request = Request(parsed.GetValue(file) ?? client.ConfigFile(parsed), parsed.GetValue(name), parsed.GetValue(set), witness);
             return parsed.GetValue(validate) ? Task.FromResult(Validate(request, checks, parsed, terminal)) : RunAsync(request, terminal);
         });
         return command;

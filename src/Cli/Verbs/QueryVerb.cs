@@ -73,13 +73,18 @@ internal static class QueryVerb
             return command ?? throw new CliException("You need to specify either --command or --file");
         }
 
+        if (file.Length == 0 || Directory.Exists(file))
+        {
+            throw new CliException($"Invalid value for '--file' / '-f': '{file}' is not a file.", 2);
+        }
+
         try
         {
             return file == "-" ? terminal.Input.ReadToEnd() : File.ReadAllText(file);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new CliException($"Invalid value for '--file' / '-f': {e.Message}", 2);
+            throw new CliException($"Invalid value for '--file' / '-f': {ErrorText.Of(e)}", 2);
         }
     }
 }

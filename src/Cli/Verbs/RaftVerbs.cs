@@ -38,7 +38,7 @@ internal static class RaftVerbs
             var answer = await cluster.Api.GetAsync("/raft/members", stop);
             if (answer.Json is not SettingMap document || !answer.IsSuccess)
             {
-                throw new CliException($"the node answered GET /raft/members with {answer.Status}: {answer.Body.Trim()}");
+                throw answer.Unexpected();
             }
 
             document = await AsLeaderSeesAsync(cluster, document, terminal, stop);
@@ -63,7 +63,8 @@ internal static class RaftVerbs
             return seen;
         }
 
-        terminal.Error.WriteLine($"Note: no leader of the group answers, and {asked.Authority} hears of nobody else: who was last seen long ago may be well");
+        terminal.Error.WriteLine($"Note: No Raft leader responds, so this list comes from {asked.Authority}. "
+            + "A follower has contact only with the Raft leader, so a voter with an old 'Last seen' value may be healthy.");
         return document;
     }
 
@@ -81,14 +82,14 @@ internal static class RaftVerbs
             if (!parsed.GetValue(force))
             {
                 var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length), $"Are you sure you want to add {who} to the consensus group?",
+                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length), $"Are you sure you want to add {who} to the Raft group?",
                     "Aborting addition");
             }
 
             var body = SettingMap.Empty.With("address", Text(who));
             body = parsed.GetValue(name) is { } given ? body.With("name", Text(given)) : body;
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/members", body, stop),
-                $"{who} is a member now", terminal);
+                $"{who} was added to the Raft group", terminal);
         });
         return command;
     }
@@ -100,7 +101,7 @@ internal static class RaftVerbs
         var stopped = new Option<bool>("--postgres-is-stopped")
         {
             Description = "Confirm that PostgreSQL is stopped on the removed nodes. "
-                + "Required when the removal could cause split brain",
+                + "Required when the removal could cause split brain, even with --force",
         };
         var command = new Command("remove", "Remove a voter from the Raft group. "
             + "Stop its agent before or immediately after the removal") { member, stopped, force };
@@ -114,17 +115,18 @@ internal static class RaftVerbs
                 var others = survey.Voters.Where(v => v.Name != who && v.Address != who).ToList();
                 if (others.Count == survey.Voters.Length)
                 {
-                    throw new CliException($"{who} is no member of the consensus group: its members are {string.Join(", ", others.Select(v => v.Name))}");
+                    throw new CliException($"{who} is not a voter of the Raft group. The voters are: "
+                        + $"{string.Join(", ", others.Select(v => v.Name))}");
                 }
 
                 Confirm(terminal, VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null)),
-                    $"Are you sure you want to remove {who} from the consensus group?", "Aborting removal");
+                    $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
 
             var body = parsed.GetValue(stopped) ? SettingMap.Empty.With("postgres_is_stopped", new SettingScalar("true", SettingScalarKind.Boolean)) : null;
             return Report(
                 await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Delete, "/raft/members/" + Uri.EscapeDataString(who), body, stop),
-                $"{who} is no member any more", terminal);
+                $"{who} was removed from the Raft group", terminal);
         });
         return command;
     }
@@ -141,13 +143,14 @@ internal static class RaftVerbs
             var who = parsed.GetValue(to)!;
             if (!parsed.GetValue(force))
             {
-                Confirm(terminal, "PostgreSQL and its primary stay where they are; for the moment of the change nothing can be decided.",
-                    $"Are you sure you want to make {who} the leader of the consensus group?", "Aborting transfer");
+                Confirm(terminal,
+                    "The PostgreSQL primary does not change. Updates of the cluster state wait briefly during the transfer.",
+                    $"Are you sure you want to make {who} the Raft leader?", "Aborting transfer");
             }
 
             var body = SettingMap.Empty.With("to", Text(who));
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/transfer", body, stop),
-                $"{who} leads the group now", terminal);
+                $"{who} is now the Raft leader", terminal);
         });
         return command;
     }
@@ -165,7 +168,7 @@ internal static class RaftVerbs
             var answer = asked is null ? null : await cluster.Api.TryGetAsync(asked, "/raft/members", stop);
             if (answer is { Status: 401 or 403 })
             {
-                terminal.Error.WriteLine($"Note: the group's id and the last contacts are not shown: {answer.Body.Trim()}");
+                terminal.Error.WriteLine($"Note: The Raft group ID and the last contact times are not shown: {answer.Body.Trim()}");
             }
 
             terminal.Output.Write(RaftStatusTable.Render(survey, answer?.Json as SettingMap ?? SettingMap.Empty, parsed.GetValue(format)!));
@@ -189,13 +192,13 @@ internal static class RaftVerbs
             {
                 Confirm(
                     terminal,
-                    $"{who} was told in pause that it needs no renewals. If its PostgreSQL still runs, there will be two primaries, and what one of them "
-                        + $"takes is lost.",
-                    $"Is PostgreSQL on {who} surely stopped, and shall another node lead?", "Aborting");
+                    $"The lease of {who} does not expire, because of the cluster pause. "
+                        + $"If PostgreSQL is still running on {who}, revoking the lease causes split brain and data loss.",
+                    $"Is PostgreSQL stopped on {who}, and do you want to revoke the lease?", "Aborting");
             }
 
             return Report(await cluster.Api.ChangeAsync(null, HttpMethod.Post, "/raft/expire", SettingMap.Empty.With("leader", Text(who)), stop),
-                $"the lease of {who} was taken from it", terminal);
+                $"the lease of {who} was revoked", terminal);
         });
         return command;
     }
@@ -222,8 +225,9 @@ internal static class RaftVerbs
             var read = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(name), parsed.GetValue(file)) with { Witness = true });
             var raft = read.Configuration?.Raft ?? throw new CliException(string.Join('\n', read.Problems));
             if (!parsed.GetValue(force) && !terminal.Confirm(
-                $"{raft.SelfAddress} becomes the only voter of a new generation of the group: {VoterArithmetic.Describe(1)}.\n"
-                + "What only the other voters had is lost; each of them must be stopped now and its Raft directory emptied before it joins again.\n"
+                $"{raft.SelfAddress} will be the only voter of a new generation of the Raft group: {VoterArithmetic.Describe(1)}.\n"
+                + "Raft log entries that only the other voters have will be lost. Stop all other agents now, "
+                + "and empty raft.data_dir on each of those nodes before it joins again.\n"
                 + $"Are you sure you want to make {raft.SelfAddress} the only voter?"))
             {
                 throw new CliException("Aborting force-new-cluster");

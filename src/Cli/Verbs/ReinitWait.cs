@@ -145,7 +145,7 @@ internal sealed partial class ReinitWait
     {
         if ((await api.TryGetAsync(copy.Api, "/patroni", cancellation))?.Json is not SettingMap status)
         {
-            copy.Doing = "no answer";
+            copy.Doing = "no response";
             return;
         }
 

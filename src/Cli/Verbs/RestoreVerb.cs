@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
@@ -12,14 +13,17 @@ internal static class RestoreVerb
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var to = new Option<string?>("--to") { Description =
-            "Restore the transactions committed up to this time (ISO 8601)", HelpName = "TIME" };
+        var to = new Option<string?>("--to") { Description = "Restore the transactions committed up to this time (ISO "
+            + "8601; local time if no time zone is given)", HelpName = "TIME" };
         var named = new Option<string?>("--to-name") { Description =
             "Restore to a point created with pg_create_restore_point()", HelpName = "POINT" };
         var latest = new Option<bool>("--latest") { Description = "Restore to the end of the WAL archive" };
         var timeline = new Option<uint?>("--timeline")
-        { Description =
-            "With --to or --to-name: recover along this timeline (default: chosen from the target)", HelpName = "NUMBER" };
+        {
+            Description = "With --to or --to-name: recover along this timeline (default: chosen from the target)",
+            HelpName = "NUMBER",
+            CustomParser = Values.WholeNumber<uint>("--timeline"),
+        };
         var before = new Option<string?>("--backup-before") { Description = "Start from a backup that ended before this time (ISO 8601)", HelpName = "TIME" };
         var accept = new Option<bool>("--accept") { Description =
             "Replace the cluster's data with the restored copy. The previous data directory is kept" };
@@ -74,7 +78,8 @@ internal static class RestoreVerb
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                throw new CliException($"{e.Message} (what there is now, says: patroni-raft restore)");
+                throw new CliException(
+                    $"The restore failed: {ErrorText.Of(e)}. Run 'patroni-raft restore' to see the current state.");
             }
         });
     }
@@ -82,6 +87,6 @@ internal static class RestoreVerb
     private static DateTimeOffset Past(string text)
     {
         var time = ClusterVerb.Scheduled(text) ?? DateTimeOffset.Now;
-        return time <= DateTimeOffset.Now ? time : throw new CliException($"{text} is not over yet");
+        return time <= DateTimeOffset.Now ? time : throw new CliException($"The recovery target {text} is in the future. Check the time zone.");
     }
 }

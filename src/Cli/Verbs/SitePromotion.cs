@@ -14,7 +14,7 @@ internal static class SitePromotion
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
     private static readonly (string Sentence, string Advice)? Silence =
-        ("no leader says how far it has come", "'list' says who could lead; without a leader nobody can be promoted");
+        ("No standby leader reports its WAL position", "A promotion requires a leader. Run 'list' and 'explain'");
 
     /// <summary>Returns when the cluster may be promoted.</summary>
     /// <param name="cluster">The standby cluster.</param>
@@ -31,7 +31,8 @@ internal static class SitePromotion
         var token = tokenText is null
             ? null
             : DemotionToken.Parse(tokenText)
-                ?? throw new CliException($"'{tokenText}' is no token: demote-cluster prints one, such as 7711060563153238640:3:0/5000028");
+                ?? throw new CliException($"'{tokenText}' is not a valid token. Use the token that demote-cluster printed, "
+                    + "such as 7711060563153238640:3:0/5000028.");
         var start = Stopwatch.GetTimestamp();
         var told = "";
         while (true)
@@ -42,14 +43,15 @@ internal static class SitePromotion
             if ((site is not null || token is null) && WhatIsLost(site, token) is { } loss)
             {
                 // Who gives a token wants to lose nothing; --force then only means that nothing is asked.
-                if (!force || token is not null) throw new CliException($"{loss.Sentence}. {loss.Advice}. Nothing was changed");
-                terminal.Error.WriteLine($"Warning: {loss.Sentence}. It is promoted all the same, because you said --force");
+                if (!force || token is not null) throw new CliException($"{loss.Sentence}. {loss.Advice}. Nothing was changed.");
+                terminal.Error.WriteLine($"Warning: {loss.Sentence}. Promoting anyway because of --force.");
             }
 
             if (token is null || (site is null ? Silence : WhatIsMissing(view, site, token, appliesLate)) is not { } missing) return;
             if (Stopwatch.GetElapsedTime(start) > patience)
-                throw new CliException($"{missing.Sentence} after {patience.TotalSeconds:0.###} seconds; nothing was changed. {missing.Advice}");
-            if (missing.Sentence != told) terminal.Output.WriteLine($"waiting: {missing.Sentence}");
+                throw new CliException($"Timed out after {patience.TotalSeconds:0.###} seconds. {missing.Sentence}. "
+                    + $"{missing.Advice}. Nothing was changed.");
+            if (missing.Sentence != told) terminal.Output.WriteLine($"Waiting: {missing.Sentence}");
             told = missing.Sentence;
             await Task.Delay(Pause, cancellation);
         }
@@ -59,27 +61,30 @@ internal static class SitePromotion
     private static (string Sentence, string Advice)? WhatIsLost(SiteStatus? site, DemotionToken? token)
     {
         if (site is null)
-            return ("the leader does not say whether the other site still takes writes", "Try again, or promote with --force when you know that it does not");
+            return ("The standby leader did not report whether the remote primary still accepts writes",
+                "Try again, or use --force if you are sure that the remote primary is stopped");
         if (token is null && site.Remote is { Refusal: { Length: > 0 } refusal })
         {
-            return ($"a server of the other site lives and does not say whether it still takes writes ({refusal})",
-                "Try again, or promote with --force when you know that it does not");
+            return ($"A remote server is running and may still accept writes. Its status query failed ({refusal})",
+                "Try again, or use --force if you are sure that the server accepts no writes");
         }
 
         if (site.Remote is not { Address.Length: > 0 } remote || remote.SystemIdentifier != site.SystemIdentifier) return null;
         var behind = Lsn.Lag(site.Position, remote.Position);
         if (remote.IsWritable)
         {
-            return ($"{remote.Address} still takes writes: what it writes from now on is lost, and {behind} bytes of WAL that are not here yet",
+            return ($"The remote primary {remote.Address} still accepts writes. A promotion causes split brain, "
+                + $"and loses {behind} bytes of WAL and all later writes on that server",
                 token is null
-                    ? "Run demote-cluster there first, and give its token to --token here; or promote with --force, and stop it"
-                    : "The demotion of this token was taken back: run demote-cluster there again, and give its new token; "
-                        + "or promote with --force and without --token, and stop it");
+                    ? "Run demote-cluster on the remote cluster and pass its token with --token. Alternatively, "
+                        + "use --force and stop the remote primary"
+                    : "The demotion that produced this token was undone. Run demote-cluster again and pass the new token. "
+                        + "Alternatively, use --force without --token and stop the remote primary");
         }
 
         return behind > 0 && token is null
-            ? ($"{remote.Address} has {behind} bytes of WAL that are not here yet",
-                "Give the token that demote-cluster printed there to --token, which waits for them; or promote with --force, and lose them")
+            ? ($"{remote.Address} has {behind} bytes of WAL that this cluster has not received",
+                "To wait for this WAL, pass the token from demote-cluster with --token. To accept the data loss, use --force")
             : null;
     }
 
@@ -89,34 +94,42 @@ internal static class SitePromotion
     private static (string Sentence, string Advice)? WhatIsMissing(ClusterView view, SiteStatus site, DemotionToken token, bool appliesLate)
     {
         if (site.SystemIdentifier != token.SystemIdentifier.ToString(System.Globalization.CultureInfo.InvariantCulture))
-            throw new CliException($"this token is of system {token.SystemIdentifier}, and the cluster is {site.SystemIdentifier}; nothing was changed");
+            throw new CliException("The token belongs to another cluster: "
+                + $"its system identifier is {token.SystemIdentifier}, not {site.SystemIdentifier}. Nothing was changed.");
         if (site.Timeline > token.Timeline.Value)
             throw new CliException(
-                $"this token is of timeline {token.Timeline}, and the cluster is on timeline {site.Timeline} already: it is not the newest token. Nothing "
-                    + $"was changed");
+                $"The token is outdated: it is for timeline {token.Timeline}, "
+                    + $"but this cluster is on timeline {site.Timeline}. Use the token of the latest demotion. "
+                    + "Nothing was changed.");
         if (token.IsExceededBy(new((uint)site.Timeline), site.Position))
             throw new CliException(
-                $"{site.Name} has WAL of timeline {site.Timeline} to {site.Position}, and with this token it ended at {token.ShutdownLsn}: it is not the "
-                    + "newest token, or this cluster has followed a promotion that was lost over there, and must be set up anew. Nothing was changed");
+                $"{site.Name} has WAL up to {site.Position} on timeline {site.Timeline}, "
+                    + $"beyond the token's position {token.ShutdownLsn}. Use the token of the latest demotion. "
+                    + "If this is the latest token, this cluster has diverged from the remote cluster and must be "
+                    + "re-created. Nothing was changed.");
         if (site.Timeline < token.Timeline.Value || site.Position <= token.ShutdownLsn)
         {
-            return ($"{site.Name} has WAL to {site.Position}, and needs more than {token.ShutdownLsn} of timeline {token.Timeline}",
-                "What is missing is lost if you promote without --token");
+            return ($"{site.Name} has received WAL up to {site.Position}, but must pass {token.ShutdownLsn} on timeline "
+                + $"{token.Timeline}",
+                "Check the replication from the remote cluster. A promotion without --token loses the missing WAL");
         }
 
         // Received is not enough: a promotion ends where recovery cannot go on, and what comes behind that is lost.
         if (!appliesLate && !site.AppliesLate && site.Replayed.IsValid && site.Replayed <= token.ShutdownLsn)
         {
-            return ($"{site.Name} has WAL to {site.Position} and has replayed it to {site.Replayed}, and needs more than {token.ShutdownLsn}",
-                "A long query, a paused replay, a setting or damaged WAL holds it up: 'list' and its log say which");
+            return ($"{site.Name} has received WAL up to {site.Position}, but replay is at {site.Replayed} and must pass "
+                + $"{token.ShutdownLsn}",
+                "Check 'list' and the PostgreSQL log for a long query, paused replay, a parameter mismatch or damaged WAL");
         }
 
         foreach (var member in view.Members.Where(m => ClusterView.Name(m) != site.Name && !ClusterView.NoFailover(m) && Runs(m)))
         {
             if (!Lsn.TryParse(SettingReader.Text(member["lsn"]), out var reached) || reached <= token.ShutdownLsn)
             {
-                return ($"{ClusterView.Name(member)} has WAL to {SettingReader.Text(member["lsn"]) ?? "nowhere"}, and needs more than {token.ShutdownLsn}",
-                    $"{site.Name} has everything: without --token it is promoted, and must not fail before the others have it too");
+                return ($"{ClusterView.Name(member)} has received WAL up to "
+                    + $"{SettingReader.Text(member["lsn"]) ?? "an unknown position"}, but must pass {token.ShutdownLsn}",
+                    $"{site.Name} has all WAL. You can promote without --token, "
+                        + $"but data is lost if {site.Name} fails before the replicas catch up");
             }
         }
 

@@ -17,8 +17,9 @@ internal static class SiteVerbs
         {
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
-            if (view.Leader is not { } leader) throw new CliException($"{view.Scope} has no leader");
-            if (await SiteStatus.OfAsync(cluster, leader, stop) is not { } site) throw new CliException($"{ClusterView.Name(leader)} does not tell");
+            if (view.Leader is not { } leader) throw new CliException($"Cluster {view.Scope} has no leader. Run 'explain' for the reason.");
+            if (await SiteStatus.OfAsync(cluster, leader, stop) is not { } site)
+                throw new CliException($"The leader {ClusterView.Name(leader)} did not report its status. Check its agent log.");
             foreach (var line in Lines(view.Scope, site)) terminal.Output.WriteLine(line);
             return 0;
         });
@@ -27,47 +28,53 @@ internal static class SiteVerbs
 
     private static IEnumerable<string> Lines(string scope, SiteStatus site)
     {
-        var here = $"this site:  {site.Name}, timeline {site.Timeline}, WAL to {site.Position}"
-            + (site.Replayed.IsValid && site.Replayed < site.Position ? $", replayed to {site.Replayed}" : "");
+        var here = $"This cluster:   {site.Name}, timeline {site.Timeline}, WAL up to {site.Position}"
+            + (site.Replayed.IsValid && site.Replayed < site.Position ? $", replayed up to {site.Replayed}" : "");
         if (site.Follows != "remote")
         {
-            yield return $"{scope} follows nobody{(site.Follows == "demoting" ? " yet: its primary is to be demoted" : "")}; it has a primary of its own";
+            yield return site.Follows == "demoting"
+                ? $"{scope} is being demoted to a standby cluster, and still has its own primary."
+                : $"{scope} is not a standby cluster. It has its own primary.";
             yield return here;
             yield break;
         }
 
-        yield return $"{scope} follows a primary outside of it";
+        yield return $"{scope} is a standby cluster.";
         yield return here;
-        if (site.Token is { } token) yield return $"its own WAL ended when it was demoted, token {token}";
+        if (site.Token is { } token) yield return $"Demotion token: {token}";
         switch (site.Remote)
         {
             case { Address.Length: > 0 } remote when remote.SystemIdentifier != site.SystemIdentifier:
-                yield return $"other site: {remote.Address} is of another system, {remote.SystemIdentifier}: nothing can be followed there";
+                yield return $"Remote cluster: {remote.Address} has a different system identifier "
+                    + $"({remote.SystemIdentifier}), so replication is impossible. Check standby_cluster.host.";
                 break;
             case { Address.Length: > 0 } remote:
                 var behind = Lsn.Lag(site.Position, remote.Position);
-                yield return $"other site: {remote.Address}, {(remote.IsWritable ? "primary" : "standby")}, timeline {remote.Timeline}, WAL to "
-                    + $"{remote.Position}";
+                yield return $"Remote cluster: {remote.Address}, {(remote.IsWritable ? "primary" : "standby")}, "
+                    + $"timeline {remote.Timeline}, WAL up to {remote.Position}";
                 yield return remote.IsWritable
-                    ? $"a promotion now would lose {behind} bytes of WAL, and all that is written there from now on; with demote-cluster there first, and "
-                        + $"its token here, nothing"
+                    ? $"A promotion now would lose {behind} bytes of WAL and all later writes on the remote primary. "
+                        + "To avoid data loss, run demote-cluster there first, then promote-cluster --token here."
                     : remote.Refusal.Length > 0
-                    ? $"a server there lives and does not say whether it takes writes ({remote.Refusal}): a promotion now would lose what it has written and "
-                        + "is not here, and all that it writes from now on"
-                    : $"a promotion now would lose {(behind == 0 ? "nothing that the other site has" : $"{behind} bytes of WAL that the other site has")}";
+                    ? "A remote server is running and may still accept writes. "
+                        + $"Its status query failed ({remote.Refusal}). A promotion now would lose its unreplicated and "
+                        + "future writes."
+                    : $"A promotion now would lose {(behind == 0 ? "none" : $"{behind} bytes")} of the remote cluster's WAL.";
                 if (!remote.IsWritable && site.Token is { } own && DemotionToken.Parse(own) is { } end)
                 {
                     yield return end.IsExceededBy(new((uint)remote.Timeline), remote.Position)
-                        ? $"the other site has more of timeline {remote.Timeline} than was ever written here: it followed a promotion that this one has "
-                            + "lost, and must be set up anew"
+                        ? $"The remote cluster has diverged: it has WAL on timeline {remote.Timeline} that this cluster "
+                            + "never wrote. Re-create the remote cluster."
                         : remote.Timeline >= end.Timeline.Value && remote.Position > end.ShutdownLsn
-                        ? "the other site has everything that was acknowledged here"
-                        : "the other site does not have everything yet that was acknowledged here: promote it with the token, which waits";
+                        ? "The remote cluster has all commits that this cluster acknowledged."
+                        : "The remote cluster does not yet have all commits that this cluster acknowledged. "
+                            + "Promote the remote cluster with --token, which waits for the missing WAL.";
                 }
                 break;
             default:
-                yield return $"other site: it does not answer ({site.Remote?.Problem})";
-                yield return "a promotion now would lose what was written there and is not here; how much nobody can tell";
+                yield return $"Remote cluster: unreachable ({site.Remote?.Problem})";
+                yield return "A promotion now would lose any commits that were not replicated to this cluster. "
+                    + "The amount is unknown.";
                 break;
         }
     }

@@ -26,7 +26,8 @@ internal static class SlotVerbs
                 var code = await DropAsync(cluster, owners, slot, parsed.GetValue(force), terminal, stop);
                 foreach (var absent in members.Where(static m => m.AbsentSince is not null))
                 {
-                    terminal.Error.WriteLine($"Note: {absent.Member} is absent and may have that slot too; drop it again when {absent.Member} is back");
+                    terminal.Error.WriteLine($"Note: {absent.Member} is not reporting and may also have this slot. "
+                        + $"Repeat the command when {absent.Member} is back.");
                 }
 
                 return code;
@@ -43,11 +44,12 @@ internal static class SlotVerbs
     {
         if (owners.Count == 0)
         {
-            throw new CliException($"no member that answers has a replication slot '{slot}'");
+            throw new CliException($"No reachable member has a replication slot '{slot}'. Run 'slots' for the list.");
         }
 
         var where = string.Join(", ", owners.Select(static m => m.Member));
-        if (!force && !terminal.Confirm($"Are you sure you want to drop replication slot {slot} on {where}? Its consumer cannot go on where it was"))
+        if (!force && !terminal.Confirm(
+            $"The slot's consumer will lose its position. Are you sure you want to drop replication slot {slot} on {where}?"))
         {
             throw new CliException("Aborting");
         }

@@ -19,22 +19,23 @@ internal static class SwitchoverCheck
         var explained = await cluster.Api.GetAsync("/explain?limit=0", cancellation);
         if (explained.Json is not SettingMap { } told || !explained.IsSuccess)
         {
-            throw new CliException($"the node answered GET /explain with {explained.Status}: {explained.Body.Trim()}");
+            throw explained.Unexpected();
         }
 
         var answer = ClusterView.Api(leader) is { } api ? await cluster.Api.TryGetAsync(api, "/patroni", cancellation) : null;
         var (fit, unfit) = Candidates(view, told, candidate, site);
-        List<string> refusals = expected is null || expected == name ? [] : [$"{expected} is not the leader, {name} is"];
-        if (view.IsPaused && candidate is null) refusals.Add("the cluster is paused: name the candidate, or resume it");
-        if (fit.Count == 0) refusals.Add(candidate is null ? "nobody could take over" : $"{candidate} could not take over");
-        List<string> notes = [.. unfit, .. answer?.Json is SettingMap status ? Work(name, status.Section("raft")) : [$"{name} does not tell what it is doing"]];
-        if (view.Document["scheduled_switchover"] is SettingMap planned) notes.Add($"a switchover is scheduled for {SettingReader.Text(planned["at"])}");
+        List<string> refusals = expected is null || expected == name ? [] : [$"the leader is {name}, not {expected}"];
+        if (view.IsPaused && candidate is null) refusals.Add("the cluster is paused: use --candidate, or run 'resume'");
+        if (fit.Count == 0) refusals.Add(candidate is null ? "no member can take over" : $"{candidate} cannot take over");
+        List<string> notes = [.. unfit, .. answer?.Json is SettingMap status ? Work(name, status.Section("raft")) : [$"{name} did not report its status"]];
+        if (view.Document["scheduled_switchover"] is SettingMap planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned["at"])}");
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
         if (answer is not null && ClusterView.Api(leader) is { } primary)
             AddPoolers(name, await cluster.Api.TryGetAsync(primary, "/poolers", cancellation), notes, refusals);
 
-        foreach (var (member, behind) in fit) terminal.Output.WriteLine($"ok    {member} could take over from {name}; it is {SlotTable.Size(behind)} behind");
+        foreach (var (member, behind) in fit)
+            terminal.Output.WriteLine($"ok    {member} can take over from {name} (replication lag: {SlotTable.Size(behind)})");
         foreach (var note in notes) terminal.Output.WriteLine($"note  {note}");
         foreach (var refusal in refusals) terminal.Output.WriteLine($"no    {refusal}");
         return refusals.Count == 0 ? 0 : 1;
@@ -50,7 +51,7 @@ internal static class SwitchoverCheck
             if (candidate is not null && name != candidate) continue;
             if (site is not null && !view.All.Any(m => ClusterView.Name(m) == name && SettingReader.Text(m["site"]) == site)) continue;
             if (SettingReader.Boolean(one["fit"]) == true) fit.Add((name, SettingReader.Integer(one["lag"]) ?? 0));
-            else unfit.Add($"{name} could not take over: {SettingReader.Text(one["reason"])}");
+            else unfit.Add($"{name} cannot take over: {SettingReader.Text(one["reason"])}");
         }
 
         return (fit, unfit);
@@ -59,7 +60,7 @@ internal static class SwitchoverCheck
     /// <summary>The primary's agent logs in, because the switchover uses its settings and its network. An older agent lists no poolers.</summary>
     private static void AddPoolers(string name, ApiAnswer? answer, List<string> notes, List<string> refusals)
     {
-        if (answer is null) refusals.Add($"{name} did not finish logging in to its poolers in time; check that they answer");
+        if (answer is null) refusals.Add($"{name} did not finish logging in to its poolers in time; check that the poolers are reachable");
         foreach (var pooler in (((answer?.Json as SettingMap)?["poolers"] as SettingList)?.Items ?? []).OfType<SettingMap>())
         {
             var (state, reason) = (SettingReader.Text(pooler["state"]), SettingReader.Text(pooler["reason"]));
@@ -72,18 +73,20 @@ internal static class SwitchoverCheck
     private static IEnumerable<string> Work(string name, SettingMap raft)
     {
         if (SettingReader.Integer(raft["archive_waiting"]) is > 1 and var waiting)
-            yield return $"{waiting} WAL files wait for archive_command on {name}; what is left of them is archived there before it follows the new primary";
+            yield return $"{waiting} WAL files are waiting for archive_command on {name}. "
+                + $"{name} will archive the remaining files before it follows the new primary";
         var open = raft.Section("transactions");
         if (SettingReader.Integer(open["oldest_seconds"]) is > 0 and var age)
             yield return $"a transaction has been open for {age} s and would be rolled back ({SettingReader.Text(open["oldest"])})";
         if (SettingReader.Integer(open["prepared"]) is > 0 and var prepared)
-            yield return $"{prepared} prepared {(prepared == 1 ? "transaction waits" : "transactions wait")} for COMMIT PREPARED, for up to "
-                + $"{SettingReader.Text(open["oldest_prepared_seconds"])} s: "
-                + "they go on to the new primary with their locks";
+            yield return $"{prepared} prepared {(prepared == 1 ? "transaction is" : "transactions are")} waiting for "
+                + $"COMMIT PREPARED (oldest: {SettingReader.Text(open["oldest_prepared_seconds"])} s). "
+                + "Prepared transactions keep their locks on the new primary";
         var sync = raft.Section("sync");
-        if (SettingReader.Text(sync["blocked_since"]) is { } blocked) yield return $"commits have waited for a synchronous standby since {blocked}";
+        if (SettingReader.Text(sync["blocked_since"]) is { } blocked)
+            yield return $"commits have waited for a synchronous standby since {ApiTime.Text(blocked)}";
         else if (SettingReader.Text(sync["degraded_since"]) is { } degraded)
-            yield return $"there have been fewer synchronous standbys than wanted since {degraded}: {SettingReader.Text(sync["confirmed"])} of "
-                + $"{SettingReader.Text(sync["wanted"])}";
+            yield return $"only {SettingReader.Text(sync["confirmed"])} of {SettingReader.Text(sync["wanted"])} required "
+                + $"synchronous standbys have been available since {ApiTime.Text(degraded)}";
     }
 }

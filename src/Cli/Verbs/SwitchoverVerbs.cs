@@ -28,7 +28,8 @@ internal static class SwitchoverVerbs
         var scheduled = new Option<string?>("--scheduled") { Description = "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)" };
         var force = ClusterVerb.Force();
         var site = ClusterVerb.Site();
-        var check = new Option<bool>("--check") { Description = "Dry run: check the preconditions and show warnings" };
+        var check = new Option<bool>("--check") { Description =
+            "Dry run: check the preconditions and show warnings. Exit with 1 if the switchover would be refused" };
         var switchover = new Command("switchover", "Switchover to a replica") { name, ClusterVerb.Group(), site, leader, candidate, scheduled, force, check };
         switchover.SetAction((parsed, stop) =>
         {
@@ -70,8 +71,9 @@ internal static class SwitchoverVerbs
         ClusterVerb.PrintMembers(view, terminal);
         if (view.HasNoQuorum)
         {
-            throw new CliException($"The Raft group has no quorum, so no {wish.Action} can be decided. Start or reconnect the missing voters; "
-                + "if they are lost for good, see 'patroni-raft raft force-new-cluster'");
+            throw new CliException($"The Raft group has no quorum, so no {wish.Action} is possible. "
+                + "Start or reconnect the missing voters. If the voters are permanently lost, "
+                + "see 'patroni-raft raft force-new-cluster'.");
         }
 
         wish = await AskAsynchronousAsync(cluster, Complete(wish, view, terminal), view, terminal, cancellation);
@@ -106,10 +108,10 @@ internal static class SwitchoverVerbs
 
         var holder = SettingReader.Text(promise["holder"]);
         terminal.Output.WriteLine(
-            $"Failsafe mode: {holder} may be primary without quorum, and {wish.Candidate} promised it not to stand for another "
-            + $"{SettingReader.Text(promise["seconds_left"])} s. "
-            + $"The failover waits for that; no node promises anew, and {holder} is fenced before it is over. What {holder} commits until then and "
-                + $"{wish.Candidate} does not receive is lost.");
+            $"Failsafe mode: {holder} may still be running as primary without a quorum. "
+                + $"The failover waits {SettingReader.Text(promise["seconds_left"])} s for the failsafe acknowledgement of "
+                + $"{wish.Candidate} to expire. {holder} will be fenced before then. "
+                + $"Commits on {holder} that do not reach {wish.Candidate} will be lost.");
     }
 
     private static Wish Complete(Wish wish, ClusterView view, Terminal terminal)
@@ -216,8 +218,8 @@ internal static class SwitchoverVerbs
         if (status?.Json is SettingMap document && SettingReader.Integer(document.Section("raft")["archive_waiting"]) is > 1 and var waiting)
         {
             terminal.Error.WriteLine(
-                $"Note: {waiting} WAL files wait for archive_command on {ClusterView.Name(leader)}; what is left of them is archived there before it follows "
-                    + $"the new primary");
+                $"Note: {waiting} WAL files are waiting for archive_command on {ClusterView.Name(leader)}. "
+                    + $"{ClusterView.Name(leader)} will archive the remaining files before it follows the new primary.");
         }
     }
 

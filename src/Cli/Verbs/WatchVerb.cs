@@ -17,8 +17,7 @@ internal static class WatchVerb
             if (!terminal.IsInteractive || !Busy.Screen(terminal).Profile.Capabilities.AlternateBuffer)
             {
                 throw new CliException(
-                    "'watch' draws on a whole terminal, and this is none; 'list --watch 2' writes the members every 2 seconds, and 'events --follow' the "
-                        + "decisions");
+                    "'watch' requires a full-screen terminal. Use 'list --watch 2' or 'events --follow' instead.");
             }
 
             using var cluster = client.OpenToWatch(parsed);

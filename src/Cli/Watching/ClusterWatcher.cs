@@ -57,6 +57,6 @@ internal sealed class ClusterWatcher(ClusterClient cluster)
     private async Task<ApiAnswer> ReadAsync(string path, CancellationToken cancellation)
     {
         var answer = await cluster.Api.GetAsync(path, cancellation);
-        return answer.IsSuccess ? answer : throw new CliException($"the node answered GET {path} with {answer.Status}: {answer.Body.Trim()}");
+        return answer.IsSuccess ? answer : throw answer.Unexpected();
     }
 }

@@ -17,8 +17,8 @@ internal sealed record QuorumSight(int Voters, int Up, bool IsLost)
 
     /// <summary>All of it in words.</summary>
     public string Sentence => string.Create(CultureInfo.InvariantCulture,
-        $"{Spare switch { < 0 => "lost, nothing can be decided", 0 => "no further failure is survived", var spare => $"{spare} more may fail" }}; {Up} of "
-            + $"{Voters} voters are there, {VoterArithmetic.Majority(Voters)} {(VoterArithmetic.Majority(Voters) == 1 ? "is" : "are")} needed");
+        $"{(Spare < 0 ? "no quorum, failover is impossible" : VoterArithmetic.Margin(Spare))}; {Up} of "
+            + $"{Voters} voters are up, {VoterArithmetic.Majority(Voters)} {(VoterArithmetic.Majority(Voters) == 1 ? "is" : "are")} needed");
 
     /// <summary>
     /// Counts them. Who does not answer here is gone at once, before the others miss him; where only one node can be reached, the others' word counts.

@@ -13,8 +13,7 @@ internal readonly record struct WindowSize(int Width, int Height);
 /// <summary>What <c>watch</c> draws: what matters most stands first, the newest decisions take the room that is left.</summary>
 /// <param name="size">The window.</param>
 /// <param name="colors">Whether text may carry colors.</param>
-/// <param name="zone">Of the times that are shown.</param>
-internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zone)
+internal sealed class WatchPicture(WindowSize size, bool colors)
 {
     private const int ShortestTrend = 10, LongestTrend = 60, LeaseBar = 20;
 
@@ -35,11 +34,11 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
     {
         var quorum = QuorumSight.Of(sight);
         List<string> lines = [.. Headline(sight, trouble, nowMs), "", Lease(sight.Lease, nowMs), Quorum(quorum), "", .. Members(sight), .. Notes(sight)];
-        var bottom = ScreenText.Cut($"q ends; told by {Name(sight)}", width);
+        var bottom = ScreenText.Cut($"q: quit | data from {Name(sight)}", width);
         var free = size.Height - lines.Count - 1;
         if (free >= 3)
         {
-            lines.AddRange(["", Painted("Newest decisions", Paint.Strong), .. Decisions(sight).Take(free - 2)]);
+            lines.AddRange(["", Painted("Latest events (UTC)", Paint.Strong), .. Decisions(sight).Take(free - 2)]);
         }
 
         lines = [.. lines.Take(Math.Max(1, size.Height - 1)).Select(line => ScreenText.Cut(line, width))];
@@ -49,15 +48,17 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
 
     private IEnumerable<string> Headline(ClusterSight sight, string? trouble, long nowMs)
     {
-        var (text, paint) = trouble is not null ? ($"{trouble}. What is shown is the past.", Paint.Bad) : Situation(sight, nowMs);
+        var (text, paint) = trouble is not null
+            ? ($"This view is out of date. {trouble.Replace("\n  ", " ", StringComparison.Ordinal)}", Paint.Bad)
+            : Situation(sight, nowMs);
         foreach (var line in ScreenText.Wrap($"{sight.View.Scope}: ", text, width)) yield return Painted(line, paint);
         if (trouble is not null) yield break;
         var now = sight.Explained.Section("now");
         var isLed = SettingReader.Text(now["kind"]) == nameof(SituationKind.Led);
         var reasons = isLed ? [] : ((now["reasons"] as SettingList)?.Items ?? []).Select(static reason => SettingReader.Text(reason) ?? "").Take(5).ToList();
-        if (sight.View.IsPaused) reasons.Insert(0, "the cluster is paused: a primary that is lost is not replaced");
+        if (sight.View.IsPaused) reasons.Insert(0, "the cluster is paused: automatic failover is disabled");
         if (sight.View.Document["scheduled_switchover"] is SettingMap planned)
-            reasons.Add($"a switchover is scheduled for {SettingReader.Text(planned["at"])}");
+            reasons.Add($"a switchover is scheduled for {ApiTime.Text(planned["at"])}");
         foreach (var line in reasons.SelectMany(reason => ScreenText.Wrap("  - ", reason, width))) yield return line;
     }
 
@@ -67,30 +68,30 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
         var now = sight.Explained.Section("now");
         if (SettingReader.Text(now["kind"]) != nameof(SituationKind.Led) || now["failover"] is SettingMap || sight.State.Leader is not { } leader)
         {
-            return (SettingReader.Text(now["headline"]) ?? "The node does not say who leads", Paint.Bad);
+            return (SettingReader.Text(now["headline"]) ?? "The node did not report the leader", Paint.Bad);
         }
 
         if (sight.Lease is { IsUnbounded: false } lease && lease.LeftMs(nowMs) < lease.TtlMs * LateShare)
         {
-            return ($"{leader} does not renew its lease. When it is over, another takes over", Paint.Bad);
+            return ($"{leader} is not renewing its lease. A failover starts when the lease expires", Paint.Bad);
         }
 
         var role = sight.View.All.Any(static member => ClusterView.Role(member) == "standby_leader") ? "standby leader" : "primary";
         var fit = ((sight.Explained["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>()
             .Where(static one => SettingReader.Boolean(one["fit"]) == true).Select(static one => SettingReader.Text(one["name"])).ToList();
         return fit.Count == 0
-            ? ($"{leader} is {role}; nobody could take over", Paint.Notice)
-            : ($"{leader} is {role}; {string.Join(" and ", fit)} could take over", Paint.Good);
+            ? ($"{leader} is {role}; no member can take over", Paint.Notice)
+            : ($"{leader} is {role}; {string.Join(" and ", fit)} can take over", Paint.Good);
     }
 
     private string Lease(LeaseSight? lease, long nowMs)
     {
-        if (lease is null) return "Lease    nobody holds it";
-        if (lease.IsUnbounded) return "Lease    without end, because the cluster is paused";
+        if (lease is null) return "Lease    not held by any member";
+        if (lease.IsUnbounded) return "Lease    does not expire, because the cluster is paused";
         var left = lease.LeftMs(nowMs);
         var share = left / (double)lease.TtlMs;
         return $"Lease    {Painted(ScreenText.Bar(share, LeaseBar), share < LateShare ? Paint.Bad : Paint.Good)}  "
-            + (left > 0 ? $"{Seconds(left)} of {Seconds(lease.TtlMs)} left" : $"over for {Seconds(-left)}");
+            + (left > 0 ? $"{Seconds(left)} of {Seconds(lease.TtlMs)} left" : $"expired {Seconds(-left)} ago");
     }
 
     private string Quorum(QuorumSight quorum) =>
@@ -153,7 +154,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
         foreach (var member in sight.View.All)
         {
             var name = ClusterView.Name(member);
-            foreach (var note in NotesOn(sight, name, member, zone))
+            foreach (var note in NotesOn(sight, name, member))
             {
                 foreach (var line in ScreenText.Wrap($"{name}: ", note, width)) yield return Painted(line, Paint.Notice);
             }
@@ -162,41 +163,38 @@ internal sealed class WatchPicture(WindowSize size, bool colors, TimeZoneInfo zo
         // It has no data, and so it is no member; its vote counts all the same.
         foreach (var witness in sight.State.Peers.Values.Where(peer => peer.Kind == PeerKind.Witness && sight.Answers(peer.Name.Value) == false))
         {
-            yield return Painted($"{witness.Name}: this witness does not answer", Paint.Notice);
+            yield return Painted($"{witness.Name}: this witness does not respond", Paint.Notice);
         }
     }
 
-    private static IEnumerable<string> NotesOn(ClusterSight sight, string name, SettingMap member, TimeZoneInfo zone)
+    private static IEnumerable<string> NotesOn(ClusterSight sight, string name, SettingMap member)
     {
         foreach (var order in MemberTable.Orders(member)) yield return order;
         if (ClusterView.AbsentSince(member) is { } since)
         {
-            var at = DateTimeOffset.TryParse(since, CultureInfo.InvariantCulture, out var time)
-                ? StoryText.Time(time.ToUnixTimeMilliseconds(), zone, "yyyy-MM-dd HH:mm:ss")
-                : since;
-            yield return $"absent since {at}; " + sight.Answers(name) switch
+            yield return $"not reporting since {ApiTime.Text(since)}; " + sight.Answers(name) switch
             {
-                true => "it answers here and does not report to the others: it is cut off from them, or hangs",
-                false => "it answers neither the others nor this program: its host or its agent is down, or cut off",
-                null => "its host or its agent is down, or cut off",
+                true => "the REST API responds, so the agent hangs or cannot reach the other nodes",
+                false => "the REST API does not respond either, so the host or the agent is down or unreachable",
+                null => "the host or the agent is down or unreachable",
             };
             yield break;
         }
 
-        if (sight.Answers(name) == false) yield return "it does not answer";
+        if (sight.Answers(name) == false) yield return "the REST API does not respond";
         var takeover = ((sight.Explained["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>()
             .FirstOrDefault(one => SettingReader.Text(one["name"]) == name);
         if (SettingReader.Text(member["state"]) == "streaming" && SettingReader.Text(takeover?["reason"]) is { Length: > 0 } unfit)
-            yield return $"could not take over: {unfit}";
+            yield return $"cannot take over: {unfit}";
         var raft = member.Section("raft");
         if (SettingReader.Text(raft["job"]) is { Length: > 0 } job) yield return job;
         foreach (var problem in ClusterView.Problems(member)) yield return problem.Describe();
-        if (SettingReader.Boolean(member["pending_restart"]) == true) yield return "its configuration waits for a restart";
+        if (SettingReader.Boolean(member["pending_restart"]) == true) yield return "a parameter change requires a restart";
     }
 
     /// <summary>Newest first, so that the place to look at stays the same.</summary>
     private IEnumerable<string> Decisions(ClusterSight sight) => sight.Events.Reverse().SelectMany(record =>
-        ScreenText.Wrap(StoryText.Time(record.UnixMs, zone, "HH:mm:ss") + "  ", $"{EventSentences.Of(record.Event)} [{record.Rule}]", width));
+        ScreenText.Wrap(StoryText.TimeOfDay(record.UnixMs, "HH:mm:ss") + "  ", $"{EventSentences.Of(record.Event)} [{record.Rule}]", width));
 
     private static string Name(ClusterSight sight) =>
         sight.Voters.FirstOrDefault(voter => voter.Api == sight.ToldBy)?.Name ?? sight.ToldBy.Authority;

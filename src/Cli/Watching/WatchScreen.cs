@@ -69,7 +69,7 @@ internal sealed class WatchScreen(Terminal terminal, ClusterWatcher watcher, Clu
     {
         Look();
         var size = new WindowSize(Console.WindowWidth, Console.WindowHeight);
-        var next = new WatchPicture(size, terminal.HasColors, TimeZoneInfo.Local).Draw(sight, trouble, Environment.TickCount64);
+        var next = new WatchPicture(size, terminal.HasColors).Draw(sight, trouble, Environment.TickCount64);
         if (next != picture || size != drawn) terminal.Redraw(next, onEmptyScreen: size != drawn);
         (picture, drawn) = (next, size);
         if (IsEndTyped()) ending.Cancel();

@@ -109,13 +109,13 @@ public sealed class HumanTests(SharedCluster shared)
         TestNode primary = await cluster.PrimaryAsync(), asked = await cluster.ReplicaAsync();
         await using PseudoTerminal terminal = PseudoTerminal.Start(cluster.Root, new Dictionary<string, string> { ["DCS_URL"] = asked.ApiUrl }, "watch");
         await terminal.ExpectAsync($"{Scope}: {primary.Name} is primary; ");
-        await terminal.ExpectAsync("1 more may fail; 3 of 3 voters are there, 2 are needed");
-        await terminal.ExpectAsync($"told by {asked.Name}");
+        await terminal.ExpectAsync("1 more voter can fail; 3 of 3 voters are up, 2 are needed");
+        await terminal.ExpectAsync($"data from {asked.Name}");
         asked.KillAgent();
-        await terminal.ExpectAsync("no further failure is survived; 2 of 3 voters are there");
-        await terminal.ExpectAsync($"{asked.Name}: it does not answer");
+        await terminal.ExpectAsync("one more failure would lose the quorum; 2 of 3 voters are up");
+        await terminal.ExpectAsync($"{asked.Name}: the REST API does not respond");
         asked.Start();
-        await terminal.ExpectAsync("3 of 3 voters are there");
+        await terminal.ExpectAsync("3 of 3 voters are up");
         await terminal.TypeAsync("q");
         Assert.Equal(0, await terminal.EndAsync());
         await cluster.WholeAsync();
@@ -129,7 +129,7 @@ public sealed class HumanTests(SharedCluster shared)
     public Task Watching_leaves_the_terminal_as_it_was(string keys, int signal) => shared.RunAsync(async cluster =>
     {
         await using PseudoTerminal terminal = Start(cluster, "watch");
-        await terminal.ExpectAsync("q ends; told by");
+        await terminal.ExpectAsync("q: quit | data from");
         if (signal == 0) await terminal.TypeAsync(keys);
         else terminal.Signal(signal);
         Assert.Equal(0, await terminal.EndAsync());
@@ -150,7 +150,7 @@ public sealed class HumanTests(SharedCluster shared)
         await using PseudoTerminal terminal = Start(cluster, "demote-cluster", Scope, "--host", "127.0.0.1", "--port", "1", "--force");
         await terminal.ExpectAsync("leader role: primary");
         await terminal.TypeAsync("\u0003");
-        await terminal.ExpectAsync("its configuration is as it was before");
+        await terminal.ExpectAsync("the configuration was reverted");
         Assert.Equal(1, await terminal.EndAsync());
         Assert.Equal("nobody", (string?)(await primary.GetAsync("/site")).Json!["follows"]);
         Assert.Equal(200, (await cluster.PatchConfigAsync(new JsonObject { ["pause"] = null })).Status);

@@ -54,7 +54,7 @@ public sealed class OperatorTests(SharedCluster shared)
         Assert.Matches(@"^patronictl version \S+\n\nnode1: Patroni \S+ PostgreSQL \d+\.\d+\nnode2: .*\nnode3: .*\n$",
             await RunAsync(cluster, "version", Scope));
         Assert.Equal($"host=127.0.0.1 port={primary.PostgresPort}\n", await RunAsync(cluster, "dsn"));
-        await RefusedAsync(cluster, $"Error: these nodes are the cluster '{Scope}', not 'other'", "list", "other");
+        await RefusedAsync(cluster, $"Error: These nodes belong to cluster '{Scope}', not 'other'. Correct the name, or select other nodes with -c or -d.", "list", "other");
     });
 
     [Fact]
@@ -72,7 +72,7 @@ public sealed class OperatorTests(SharedCluster shared)
             Assert.Contains($"| {hung.Name}", list.Output);
             Printed reload = await Product.RunAsync(cluster.Root, ["reload", Scope, hung.Name, "--force", "-d", other.ApiUrl]);
             Assert.Equal(1, reload.ExitCode);
-            Assert.EndsWith($"Failed: reload for member {hung.Name}, {hung.ApiUrl} cannot be reached (no answer within 5 s)\n", reload.Output);
+            Assert.EndsWith($"Failed: reload for member {hung.Name}, {new Uri(hung.ApiUrl).Authority} did not respond in time. Check the host, the agent and the firewall.\n", reload.Output);
         }
         finally
         {
@@ -214,7 +214,7 @@ public sealed class OperatorTests(SharedCluster shared)
         string demoted = await RunAsync(cluster, "demote-cluster", Scope, "--host", "127.0.0.1", "--port", "1", "--force");
         Assert.Matches(@"run there: promote-cluster --token \d+:\d+:[0-9A-F]+/[0-9A-F]+\n$", demoted);
         Assert.Equal((200, 503), ((await primary.GetAsync("/standby-leader")).Status, (await primary.GetAsync("/primary")).Status));
-        Assert.Contains("other site: it does not answer", await RunAsync(cluster, "dr", "status"));
+        Assert.Contains("Remote cluster: unreachable", await RunAsync(cluster, "dr", "status"));
         await RunAsync(cluster, "promote-cluster", Scope, "--force");
         await cluster.WholeAsync();
         Assert.Equal((primary, before), (await cluster.PrimaryAsync(), await RunAsync(cluster, "show-config")));

@@ -128,7 +128,7 @@ public sealed class FeedTests
         await ReadyAsync(cluster, slots);
         Printed moved = await cluster.CommandAsync("switchover", "--candidate", candidate.Name, "--force");
         Assert.True(moved.ExitCode == 0, moved.Error + moved.Output);
-        Assert.DoesNotContain("change feed", moved.Error + moved.Output);
+        Assert.DoesNotContain("logical replication slot", moved.Error + moved.Output);
         return await cluster.PrimaryAsync();
     }
 
@@ -161,7 +161,7 @@ public sealed class FeedTests
     private static async Task TakenOutAsync(TestCluster cluster)
     {
         ApiAnswer answer = await cluster.PatchConfigAsync(JsonNode.Parse("""{"postgresql": {"parameters": {"wal_level": null}}}""")!);
-        Assert.Contains("is needed as it is by the logical slot feed", answer.Body);
+        Assert.Contains("cannot be changed while the logical slot feed", answer.Body);
         answer = await cluster.PatchConfigAsync(JsonNode.Parse("""{"slots": null}""")!);
         Assert.True(answer.Status == 200, answer.Body);
         foreach (TestNode node in cluster.DataNodes) await UntilAsync(node, "no logical slot", "slot_type = 'logical'", 0);

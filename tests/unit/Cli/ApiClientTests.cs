@@ -83,7 +83,7 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
     {
         using var client = Client(new Uri(api.Url));
         var refusal = await Assert.ThrowsAsync<CliException>(() => client.ChangeOnlyAsync(Dead, HttpMethod.Post, "/restart", null, default));
-        Assert.Equal("http://127.0.0.1:1 cannot be reached (Connection refused)", refusal.Message);
+        Assert.Equal("127.0.0.1:1 refused the connection. Check that the agent is running and listens on this port.", refusal.Message);
     }
 
     [Fact]
@@ -92,8 +92,8 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
         using var client = new ApiClient([Dead, Hung], Plain, false, "/etc/x.yml");
         var refusal = await Assert.ThrowsAsync<CliException>(() => client.GetAsync("/cluster", default));
         Assert.Equal(
-            $"no node can be reached: http://127.0.0.1:1 (Connection refused), {Hung.GetLeftPart(UriPartial.Authority)} (no answer within 5 s); addresses "
-                + $"from /etc/x.yml", refusal.Message);
+            "No node can be reached (addresses from /etc/x.yml):\n  127.0.0.1:1 refused the connection. Check that the agent is running and listens on this port.\n"
+                + $"  {Hung.Authority} did not respond in time. Check the host, the agent and the firewall.", refusal.Message);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
         using var alone = new ClusterClient(new FoundCluster(null, [new Uri(cutOff.Url), Dead], Plain, ""), false, warnings.Add)
         { ElectionPatience = TimeSpan.Zero };
         Assert.Equal("old", (await alone.ReadAsync(default)).Scope);
-        Assert.Contains("no node that answers has contact with a majority", Assert.Single(warnings));
+        Assert.Contains("No reachable node has contact with a majority", Assert.Single(warnings));
     }
 
     [Fact]

@@ -63,7 +63,7 @@ public sealed partial class CheckTests
     {
         (int code, string output, _) = await FakeApi.RunAsync(["check", "cluster_has_leader"], url: "http://127.0.0.1:1");
         Assert.Equal(3, code);
-        Assert.StartsWith("cluster_has_leader UNKNOWN - no node can be reached", output);
+        Assert.StartsWith("cluster_has_leader UNKNOWN - No node can be reached", output);
         Assert.Equal(2, (await FakeApi.RunAsync(["check", "node_is_alive"], url: "http://127.0.0.1:1")).Code);
         Assert.Equal(3, (await FakeApi.RunAsync(["check", "node_is_primary"], url: "http://127.0.0.1:1")).Code);
     }

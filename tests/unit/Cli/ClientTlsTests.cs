@@ -21,9 +21,9 @@ public sealed class ClientTlsTests : IDisposable
 
     private string PathOf(string file) => Path.Combine(directory, file);
 
-    private void Write(string name, bool isServer, string? password = null)
+    private void Write(string name, bool isServer, string? password = null, int endsInMinutes = 60)
     {
-        using var certificate = authority.Issue(name, isServer);
+        using var certificate = authority.Issue(name, isServer, endsInMinutes);
         using var key = certificate.GetECDsaPrivateKey()!;
         File.WriteAllText(PathOf(name + ".crt"), certificate.ExportCertificatePem());
         File.WriteAllText(PathOf(name + ".key"), password is null
@@ -40,9 +40,9 @@ public sealed class ClientTlsTests : IDisposable
         return (code, error);
     }
 
-    private Task<ApiHost> StartAsync(ClientVerification verification, ApiCredentials? authentication = null)
+    private Task<ApiHost> StartAsync(ClientVerification verification, ApiCredentials? authentication = null, int endsInMinutes = 60)
     {
-        Write("server", isServer: true);
+        Write("server", isServer: true, endsInMinutes: endsInMinutes);
         return ApiHost.StartAsync(RecordedCluster.Node(), ApiFixture.Options with
         {
             Tls = new(PathOf("server.crt"), PathOf("server.key"), null, PathOf("ca.crt"), verification),
@@ -51,12 +51,38 @@ public sealed class ClientTlsTests : IDisposable
     }
 
     [Fact]
+    public async Task Http_to_a_tls_port_recommends_https()
+    {
+        await using var host = await StartAsync(ClientVerification.None);
+        Assert.Contains($"127.0.0.1:{host.Port} sent no valid HTTP response. If the node has restapi.certfile, use https://.",
+            (await RunAsync(host, "", "list", "-d", $"http://127.0.0.1:{host.Port}")).Error);
+    }
+
+    [Theory]
+    [InlineData("localhost", 60, "is not valid for localhost.")]
+    [InlineData("127.0.0.1", -5, "is expired or not yet valid.")]
+    public async Task Invalid_server_certificate_is_explained(string name, int endsInMinutes, string expected)
+    {
+        await using var host = await StartAsync(ClientVerification.None, endsInMinutes: endsInMinutes);
+        Assert.Contains($"The TLS certificate of {name}:{host.Port} {expected}",
+            (await RunAsync(host, $"ctl:\n  cacert: {PathOf("ca.crt")}\n", "list", "-d", $"https://{name}:{host.Port}")).Error);
+    }
+
+    [Fact]
+    public async Task Missing_client_certificate_names_the_setting()
+    {
+        await using var host = await StartAsync(ClientVerification.Required);
+        Assert.Contains("check ctl.certfile", (await RunAsync(host, "", "list", "-k")).Error);
+    }
+
+    [Fact]
     public async Task A_nodes_certificate_is_verified_against_cacert_unless_insecure()
     {
         await using var host = await StartAsync(ClientVerification.None);
         var (code, error) = await RunAsync(host, "", "list");
         Assert.Equal(1, code);
-        Assert.StartsWith($"Error: no node can be reached: https://127.0.0.1:{host.Port} (TLS: ", error);
+        Assert.StartsWith($"Error: No node can be reached (addresses from {PathOf("ctl.yml")}):\n  "
+            + $"The TLS certificate of 127.0.0.1:{host.Port} is not trusted. Set ctl.cacert", error);
         Assert.Equal(0, (await RunAsync(host, $"ctl:\n  cacert: {PathOf("ca.crt")}\n", "list")).Code);
         Assert.Equal(0, (await RunAsync(host, $"  cafile: {PathOf("ca.crt")}\n", "list")).Code);
         Assert.Equal(0, (await RunAsync(host, "", "list", "-k")).Code);

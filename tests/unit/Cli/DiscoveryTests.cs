@@ -59,6 +59,18 @@ public sealed class DiscoveryTests : IDisposable
         Assert.Equal(urls, string.Join(' ', Urls(Find())));
     }
 
+    [Theory]
+    [InlineData("run -c node.yml")]
+    [InlineData("run --name n --config-file=node.yml")]
+    [InlineData("-c node.yml witness")]
+    [InlineData("run node.yml -c other.yml")]
+    public void Agent_started_with_the_config_file_option_is_found(string arguments)
+    {
+        Write("node.yml", "running", 7);
+        Run(41, root, ["patroni-raft", .. arguments.Split(' ')]);
+        Assert.Equal("running", Find().Scope);
+    }
+
     [Fact]
     public void Addresses_take_credentials_and_tls_from_a_file()
     {
@@ -107,7 +119,7 @@ public sealed class DiscoveryTests : IDisposable
         File.WriteAllText(file, "scope: x\n");
         var found = Find(file);
         Assert.Empty(found.Urls);
-        Assert.StartsWith($"{file} names no restapi.connect_address", found.Origin);
+        Assert.StartsWith($"{file} sets neither restapi.connect_address", found.Origin);
     }
 
     [Fact]
@@ -120,8 +132,8 @@ public sealed class DiscoveryTests : IDisposable
         Assert.Equal(["http://10.0.0.1:1/", "http://10.0.0.1:2/"], Urls(Find()));
         Write("etc/c.yml", "other", 3);
         var refusal = Assert.Throws<CliException>(() => Find()).Message;
-        Assert.StartsWith("several clusters have nodes here: main (", refusal);
-        Assert.EndsWith("; choose one with -c", refusal);
+        Assert.StartsWith("This machine has nodes of several clusters: main (", refusal);
+        Assert.EndsWith(". Select one with -c.", refusal);
     }
 
     [Fact]
@@ -150,8 +162,8 @@ public sealed class DiscoveryTests : IDisposable
     {
         var found = Find();
         Assert.Empty(found.Urls);
-        Assert.Equal($"{root}/.config/patroni/patronictl.yaml does not exist; no PATRONI_RESTAPI_* variable is set; {Etc} has no configuration file; "
-            + "no agent of this user runs here; give a configuration file with -c, or addresses with -d http://host:8008", found.Origin);
+        Assert.Equal($"{ClusterDiscovery.Advice} The default locations were checked:\n  {root}/.config/patroni/patronictl.yaml does not exist\n"
+            + $"  no PATRONI_RESTAPI_* variable is set\n  {Etc} has no configuration file\n  no agent is running as this user", found.Origin);
     }
 
     [Fact]

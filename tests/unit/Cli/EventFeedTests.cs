@@ -34,6 +34,6 @@ public sealed class EventFeedTests
         }
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => new EventFeed(client, Happened, notices.Add).FollowAsync(99, stop.Token));
         Assert.Equal([100, 90, 91], seen);
-        Assert.Contains(notices, notice => notice.Contains("formed anew", StringComparison.Ordinal));
+        Assert.Contains(notices, notice => notice.Contains("was re-created", StringComparison.Ordinal));
     }
 }

@@ -50,6 +50,10 @@ public sealed class ExplainTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Since_accepts_the_printed_time_format() => Assert.Equal(
+        (0, "", ""), await FakeApi.RunAsync(["events", "--since", "2099-01-01 00:00:00.120 UTC"], url: api.Url));
+
+    [Fact]
     public void The_state_survives_the_way_through_the_API()
     {
         cluster.Accept(cluster.Sync(0, "node2"));
@@ -69,9 +73,9 @@ public sealed class ExplainTests : IAsyncLifetime
     public async Task Explain_tells_now_and_the_last_change()
     {
         var output = await Run("explain");
-        Assert.StartsWith("Now: node1 leads under epoch 1.17, primary on timeline 2\n", output);
-        Assert.Contains("\nThe last change of leadership: the lease of node0 expired, and node1 took over\n", output);
-        Assert.Contains("; noticed by node2\n", output);
+        Assert.StartsWith("Now: node1 is the primary on timeline 2 (epoch 1.17)\n", output);
+        Assert.Contains("\nLast leader change: the lease of node0 expired, and node1 took over\n", output);
+        Assert.Contains("; detected by node2\n", output);
         Assert.Contains("| node2  | declined  |    |            |          | nofailover is set          |\n", output);
         Assert.DoesNotContain("Now:", await Run("explain 1"));
         Assert.Equal(await Run("explain 1"), await Run("explain --epoch 1.17"));
@@ -84,7 +88,7 @@ public sealed class ExplainTests : IAsyncLifetime
     {
         api.Answers["GET /raft/members"] = (401, "the Raft group is open to holders of the cluster's secret");
         api.Answers["GET /state"] = (200, api.Answers["GET /state"].Body.Replace("http://node1:8008", "URL").Replace("http://node2:8008", "URL"));
-        Assert.StartsWith("Now: node1 leads under epoch 1.17, primary on timeline 2\n", await Run("explain"));
+        Assert.StartsWith("Now: node1 is the primary on timeline 2 (epoch 1.17)\n", await Run("explain"));
     }
 
     [Fact]
@@ -104,18 +108,18 @@ public sealed class ExplainTests : IAsyncLifetime
         var lines = (await Run("explain --list")).Split('\n');
         Assert.Equal(7, lines.Length);
         Assert.Matches(
-            @"^\| 1 \| \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \| 1\.17  \| +2 \| node0 \| node1 \| +10\.00\d s \| the lease of node0 expired, and node1 took over +\|$",
+            @"^\| 1 \| \d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC \| 1\.17  \| +2 \| node0 \| node1 \| +10\.00\d s \| the lease of node0 expired, and node1 took over +\|$",
             lines[3]);
     }
 
     [Theory]
-    [InlineData("explain 9", 1, "the event log knows no change of leadership 9 (known: 1 to 2, see 'explain --list')")]
-    [InlineData("explain 0", 1, "the event log knows no change of leadership 0 (known: 1 to 2, see 'explain --list')")]
-    [InlineData("explain --epoch 9.9", 1, "the event log knows no leadership with epoch 9.9 (see 'explain --list')")]
-    [InlineData("explain --timeline 9", 1, "the event log knows no promotion to timeline 9 (see 'explain --list')")]
+    [InlineData("explain 9", 1, "The event log has no leader change 9 (available: 1 to 2). Run 'explain --list'.")]
+    [InlineData("explain 0", 1, "The event log has no leader change 0 (available: 1 to 2). Run 'explain --list'.")]
+    [InlineData("explain --epoch 9.9", 1, "The event log has no leader change with epoch 9.9. Run 'explain --list'.")]
+    [InlineData("explain --timeline 9", 1, "The event log has no promotion to timeline 9. Run 'explain --list'.")]
     [InlineData("explain 1 --timeline 2", 2, "N, --epoch and --timeline are mutually exclusive")]
     [InlineData("events --since yesterday", 2,
-        "--since is neither the number of an event nor a time nor an age: 'yesterday' (write 412, 2026-09-24T12:00:00Z, or 15m)")]
+        "Invalid value for '--since': 'yesterday'. Use an event number (412), a time (2026-09-24T12:00:00Z) or an age (15m).")]
     public async Task What_is_not_known_is_said(string commandLine, int code, string error)
     {
         var result = await api.RunAsync(commandLine);
@@ -129,7 +133,7 @@ public sealed class ExplainTests : IAsyncLifetime
             """{"events": [{"id": 1, "index": 1, "unix_ms": 1, "rule": "x", "event": {"type": "moon_landing"}}], "last_id": 1}""");
         var (code, _, error) = await api.RunAsync("explain");
         Assert.Equal(1, code);
-        Assert.StartsWith("Error: the node's answer to GET /events cannot be read; is it of another version?", error);
+        Assert.StartsWith("Error: Cannot parse the node's response to GET /events.", error);
     }
 
     [Fact]
@@ -137,7 +141,7 @@ public sealed class ExplainTests : IAsyncLifetime
     {
         var pretty = (await Run("events --limit 2")).TrimEnd('\n').Split('\n');
         Assert.Equal(2, pretty.Length);
-        Assert.Matches(@"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} #\d+ node1 became primary on timeline 2, which left timeline 1 at 0/1388 \[leader\.promoted\]$",
+        Assert.Matches(@"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} UTC #\d+ node1 became primary on timeline 2, which forked from timeline 1 at 0/1388 \[leader\.promoted\]$",
             pretty[1]);
         var json = (await Run("events --format json")).TrimEnd('\n').Split('\n');
         Assert.Equal(cluster.State.Events.Length, json.Length);

@@ -154,7 +154,7 @@ internal sealed partial class GoldenScript(FakeApi api, string directory)
                 ? match.Value.Contains('T') ? "(in an hour)" : match.Value.Contains('.') ? "(now, 5 digits)" : "(now)" : match.Value);
     }
 
-    [GeneratedRegex(@"\d{4}-\d\d-\d\d(T\d\d:\d\d(?![\d:])| \d\d:\d\d:\d\d(\.\d{5}(?!\d))?)", RegexOptions.CultureInvariant)]
+    [GeneratedRegex(@"\d{4}-\d\d-\d\d(T\d\d:\d\d(?![\d:])| \d\d:\d\d:\d\d(?! UTC)(\.\d{5}(?!\d))?)", RegexOptions.CultureInvariant)]
     private static partial Regex Moment();
 
     [GeneratedRegex(@"/[^ ]*patroni-raft-[A-Za-z0-9]{6}/", RegexOptions.CultureInvariant)]

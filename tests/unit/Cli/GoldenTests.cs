@@ -42,8 +42,8 @@ public sealed class GoldenTests
         {
             var (code, _, error) = await api.RunAsync("edit-config --force");
             Assert.Equal(1, code);
-            Assert.StartsWith("Error: no node can be reached: ", error);
-            var kept = error.TrimEnd('\n').Split("Your text is kept in ")[1];
+            Assert.StartsWith("Error: No node can be reached:", error);
+            var kept = error.TrimEnd('\n').Split("Your edits are saved in ")[1];
             Assert.Contains("ttl: 40\n", await File.ReadAllTextAsync(kept));
             Directory.Delete(Path.GetDirectoryName(kept)!, recursive: true);
         }

@@ -1,5 +1,8 @@
+using System.CommandLine;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Parsing;
 using Xunit;
+using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.UnitTests.Cli;
 
@@ -40,15 +43,57 @@ public sealed class HelpTests
         Assert.All(recorded.Split('\n'), line => Assert.Contains(Collapsed(line), Collapsed(shown)));
     }
 
+    [Theory]
+    [InlineData(ProgramName.Product)]
+    [InlineData(ProgramName.Patronictl)]
+    public async Task Every_command_is_listed_with_its_complete_description(string program)
+    {
+        var help = Collapsed(await HelpAsync(["--help"], program));
+        Assert.All(Visible(Root(program)), command => Assert.Contains($" {command.Name} {command.Description}", help));
+    }
+
+    [Fact]
+    public void Every_command_is_in_exactly_one_group() => Assert.Equal(
+        Visible(Root()).Select(c => c.Name).Order(StringComparer.Ordinal),
+        HelpGroups.All.SelectMany(group => group.Commands).Order(StringComparer.Ordinal));
+
+    [Fact]
+    public async Task Every_command_that_patronictl_lacks_shows_an_example()
+    {
+        var recorded = Recorded("patronictl");
+        var paths = Visible(Root()).Where(c => !recorded.Contains($"\n  {c.Name} ", StringComparison.Ordinal))
+            .SelectMany(c => Visible(c).Select(below => $"{c.Name} {below.Name}").Append(c.Name)).ToList();
+        Assert.Contains("raft remove", paths);
+        foreach (var path in paths)
+        {
+            Assert.Contains($"\nExamples:\n  patroni-raft {path}", await HelpAsync([.. path.Split(' '), "--help"], ProgramName.Product));
+        }
+    }
+
+    [Fact]
+    public void Every_example_parses() => Assert.All(HelpExamples.All, example =>
+    {
+        var parsed = Root().Parse(example);
+        Assert.Empty(parsed.Errors);
+        Assert.Contains(example, HelpExamples.Of(parsed.CommandResult.Command));
+    });
+
     [Fact]
     public async Task Of_the_program_has_every_verb_of_patronictl_with_its_words()
     {
         var lines = await HelpAsync(["--help"]);
-        Assert.All(Recorded("patronictl").Split('\n').Where(l => !l.Contains("--dcs-url")), line => Assert.Contains(Collapsed(line), Collapsed(lines)));
+        // Click cuts two descriptions with "...". We print them in full.
+        var recorded = Recorded("patronictl").Replace(" a...", " a dsn of the leader").Replace(" running...", " running Patroni instance");
+        Assert.All(recorded.Split('\n').Where(l => !l.Contains("--dcs-url")), line => Assert.Contains(Collapsed(line), Collapsed(lines)));
         Assert.DoesNotContain("witness", lines);
         Assert.Contains("witness", await HelpAsync(["--help"], "patroni-raft"));
         Assert.Contains("Usage: patroni-raft raft members [OPTIONS]", await HelpAsync(["raft", "members", "-h"], "patroni-raft"));
     }
+
+    private static RootCommand Root(string program = ProgramName.Product) =>
+        CommandLine.Build(new Terminal(TextReader.Null, TextWriter.Null, TextWriter.Null, interactive: false), program);
+
+    private static IEnumerable<Command> Visible(Command command) => command.Subcommands.Where(c => !c.Hidden);
 
     private static string Recorded(string verb) => File.ReadAllText(Path.Combine(RepositoryFiles.Root, $"tests/unit/Cli/Recorded/{verb}.help.txt"));
 

@@ -60,7 +60,7 @@ public sealed class MigrateTests : IDisposable
         SettingMap old = Read(Before + section + After);
         string text = Exchange(Before + section + After, old, ["10.0.0.2", "10.0.0.3"]);
         Assert.Equal($"""
-            {Before}# The nodes' own consensus group; the password is the same on all of them.
+            {Before}# The Raft group. Use the same password on all nodes.
             raft:
               data_dir: /var/lib/patroni-raft/main/raft
               partner_addrs:
@@ -135,7 +135,7 @@ public sealed class MigrateTests : IDisposable
         Assert.Contains(report.Refused, static line => line.Contains("pg_hba_witness", StringComparison.Ordinal));
         Assert.Contains(report.Refused, static line => line.Contains("maximum_lag_on_failover", StringComparison.Ordinal));
         Assert.Contains(report.Changed, static line => line.Contains(": pause ", StringComparison.Ordinal));
-        Assert.Contains(report.Changed, static line => line.Contains(": ttl is not set, and then 10 s instead of Patroni's 30 s", StringComparison.Ordinal));
+        Assert.Contains(report.Changed, static line => line.Contains(": ttl is not set: the default is 10 s instead of Patroni's 30 s", StringComparison.Ordinal));
         Assert.Equal(["loop_wait", "retry_timeout", "postgresql.use_slots"], report.Unaffected.Take(3).Select(static path => path[(path.IndexOf('.') + 1)..]));
         Assert.DoesNotContain(report.Unaffected,
             static path => path.Contains("pg_hba_witness", StringComparison.Ordinal) || path.EndsWith("pause", StringComparison.Ordinal));
@@ -152,8 +152,8 @@ public sealed class MigrateTests : IDisposable
         string before = await File.ReadAllTextAsync(old);
         (int code, string output, string error) = await api.RunAsync($"migrate --check {old} --output {target}");
         Assert.Equal(1, code);
-        Assert.Contains("citus", output[output.IndexOf("Refused", StringComparison.Ordinal)..output.IndexOf("Gone", StringComparison.Ordinal)]);
-        Assert.Contains("refused", error);
+        Assert.Contains("citus", output[output.IndexOf("Refused", StringComparison.Ordinal)..output.IndexOf("Removed", StringComparison.Ordinal)]);
+        Assert.Contains("must be corrected", error);
         SettingMap written = Read(await File.ReadAllTextAsync(target));
         Assert.Equal(["[fd00::2]:7008"], SettingReader.Texts(written.Find("raft.partner_addrs"))!);
         Assert.Equal("/var/lib/patroni-raft/new/raft", SettingReader.Text(written.Find("raft.data_dir")));
@@ -178,8 +178,8 @@ public sealed class MigrateTests : IDisposable
         api.Answers["GET /config"] = (200, """{"postgresql": {"callbacks": {"on_start": "/bin/true"}}}""");
         string old = fixture.Write(Before + "etcd: {host: a}\n" + After + "  callbacks: {on_role_change: /bin/true}\n", "old.yml");
         (_, string output, _) = await api.RunAsync($"migrate --check {old} -o {fixture.Directory}/new.yml");
-        Assert.Equal(isSaid, output.Contains("  postgresql.callbacks.on_role_change is told 'primary'", StringComparison.Ordinal));
-        Assert.Equal(isSaid, output.Contains("  dynamic configuration: postgresql.callbacks.on_start is told 'primary'", StringComparison.Ordinal));
+        Assert.Equal(isSaid, output.Contains("  postgresql.callbacks.on_role_change receives the role 'primary'", StringComparison.Ordinal));
+        Assert.Equal(isSaid, output.Contains("  dynamic configuration: postgresql.callbacks.on_start receives the role 'primary'", StringComparison.Ordinal));
     }
 
     /// <summary>By some stores clients find the primary, and miss them when it moves.</summary>
@@ -205,7 +205,7 @@ public sealed class MigrateTests : IDisposable
         { ["PATRONI_SUPERUSER_PASSWORD"] = "a", ["PATRONI_RAFT_PASSWORD"] = "b", ["PATRONI_ETCD3_HOSTS"] = "c", ["PATRONI_NAME"] = "" };
         string[] notes = [.. VariableNotes.Of(old, variables)];
         Assert.Equal(2, notes.Length);
-        Assert.Contains(": PATRONI_SUPERUSER_PASSWORD;", notes[0]);
+        Assert.Contains(": PATRONI_SUPERUSER_PASSWORD. ", notes[0]);
         Assert.Contains("PATRONI_REWIND_PASSWORD", notes[1]);
     }
 

@@ -26,11 +26,11 @@ public sealed class RaftVerbTests : IAsyncLifetime
                     $$"""{"name": "n{{i + 1}}", "address": "10.0.0.{{i + 1}}:7008", "role": "{{(i == 0 ? "leader" : "follower")}}", "api_url": "{{api}}", "data": true, "last_seen_ms": {{(i == 1 ? "null" : (i * 150).ToString())}}}""")) + "]}");
 
     [Theory]
-    [InlineData(1, "1 voter, 1 vote is needed, no loss is tolerated")]
-    [InlineData(2, "2 voters, 2 votes are needed, no loss is tolerated")]
-    [InlineData(3, "3 voters, 2 votes are needed, 1 loss is tolerated")]
-    [InlineData(4, "4 voters, 3 votes are needed, 1 loss is tolerated")]
-    [InlineData(5, "5 voters, 3 votes are needed, 2 losses are tolerated")]
+    [InlineData(1, "1 voter, 1 vote is needed, no failure is tolerated")]
+    [InlineData(2, "2 voters, 2 votes are needed, no failure is tolerated")]
+    [InlineData(3, "3 voters, 2 votes are needed, 1 failure is tolerated")]
+    [InlineData(4, "4 voters, 3 votes are needed, 1 failure is tolerated")]
+    [InlineData(5, "5 voters, 3 votes are needed, 2 failures are tolerated")]
     public void A_number_of_voters_in_words(int voters, string words) => Assert.Equal(words, VoterArithmetic.Describe(voters));
 
     [Fact]
@@ -39,9 +39,9 @@ public sealed class RaftVerbTests : IAsyncLifetime
         api.Answers["DELETE /raft/members/n2"] = (200, "");
         var (_, output, _) = await api.RunAsync("raft remove n2", "y\n");
         Assert.StartsWith(
-            "Removing n2 leaves n1, n3: 2 voters, 2 votes are needed, no loss is tolerated.\nAre you sure you want to remove n2 from the consensus group? "
+            "Removing n2 leaves n1, n3: 2 voters, 2 votes are needed, no failure is tolerated.\nAre you sure you want to remove n2 from the Raft group? "
                 + "[y/N]: ", output);
-        Assert.EndsWith("Success: n2 is no member any more\n", output);
+        Assert.EndsWith("Success: n2 was removed from the Raft group\n", output);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class RaftVerbTests : IAsyncLifetime
     {
         var (code, output, error) = await api.RunAsync("raft remove 10.0.0.3:7008", "n\n");
         Assert.Equal((1, "Error: Aborting removal\n"), (code, error));
-        Assert.Contains("\nOnly 1 of them answers: the group would have no quorum, and nobody could lead.\n", output);
+        Assert.Contains("\nOnly 1 of these voters responds. The Raft group would have no quorum, and no leader could be elected.\n", output);
         Assert.Empty(api.Requests);
     }
 
@@ -66,7 +66,7 @@ public sealed class RaftVerbTests : IAsyncLifetime
     public async Task Nobody_is_asked_about_a_stranger()
     {
         var (code, _, error) = await api.RunAsync("raft remove n9", "y\n");
-        Assert.Equal((1, "Error: n9 is no member of the consensus group: its members are n1, n2, n3\n"), (code, error));
+        Assert.Equal((1, "Error: n9 is not a voter of the Raft group. The voters are: n1, n2, n3\n"), (code, error));
     }
 
     [Fact]
@@ -75,12 +75,12 @@ public sealed class RaftVerbTests : IAsyncLifetime
         api.Answers["POST /raft/members"] = (200, "");
         api.Answers["POST /raft/transfer"] = (200, "");
         Assert.StartsWith(
-            "With 10.0.0.4:7008 the group has 4 voters, 3 votes are needed, 1 loss is tolerated as before (an even number adds none).\nAre you sure",
+            "With 10.0.0.4:7008, the Raft group will have 4 voters, 3 votes are needed, 1 failure is tolerated. An even number of voters does not improve fault tolerance.\nAre you sure",
             (await api.RunAsync("raft add 10.0.0.4:7008", "y\n")).Output);
         Members("URL", "URL");
-        Assert.StartsWith("With 10.0.0.4:7008 the group has 3 voters, 2 votes are needed, 1 loss is tolerated instead of 0.\n",
+        Assert.StartsWith("With 10.0.0.4:7008, the Raft group will have 3 voters, 2 votes are needed, 1 failure is tolerated instead of 0.\n",
             (await api.RunAsync("raft add 10.0.0.4:7008", "y\n")).Output);
-        Assert.StartsWith("PostgreSQL and its primary stay where they are; for the moment of the change nothing can be decided.\nAre you sure",
+        Assert.StartsWith("The PostgreSQL primary does not change. Updates of the cluster state wait briefly during the transfer.\nAre you sure",
             (await api.RunAsync("raft transfer n2", "y\n")).Output);
         Assert.Equal(3, api.Requests.Count);
         Assert.Equal((1, "Error: Aborting addition\n"), Code(await api.RunAsync("raft add 10.0.0.4:7008", "\n")));
@@ -93,14 +93,14 @@ public sealed class RaftVerbTests : IAsyncLifetime
     {
         Assert.Equal(
             """
-            + Raft group: c1 ------+-----------+------+--------+---------+-----+--------------+
-            | Name | Address       | Role      | Term | Commit | Applied | Lag | Last contact |
-            +------+---------------+-----------+------+--------+---------+-----+--------------+
-            | n1   | 10.0.0.1:7008 | Leader    |    3 |     42 |      40 |   2 |        0.0 s |
-            | n2   | 10.0.0.2:7008 | no answer |      |        |         |     |      unknown |
-            | n3   | 10.0.0.3:7008 | Leader    |    3 |     42 |      40 |   2 |        0.3 s |
-            +------+---------------+-----------+------+--------+---------+-----+--------------+
-            Quorum: 2 of 3 voters answer, 2 votes are needed; none more may be lost. n1 leads the group in term 3.
+            + Raft group: c1 ------+-------------+------+--------+---------+-----+--------------+
+            | Name | Address       | Role        | Term | Commit | Applied | Lag | Last contact |
+            +------+---------------+-------------+------+--------+---------+-----+--------------+
+            | n1   | 10.0.0.1:7008 | Leader      |    3 |     42 |      40 |   2 |        0.0 s |
+            | n2   | 10.0.0.2:7008 | unreachable |      |        |         |     |      unknown |
+            | n3   | 10.0.0.3:7008 | Leader      |    3 |     42 |      40 |   2 |        0.3 s |
+            +------+---------------+-------------+------+--------+---------+-----+--------------+
+            Quorum: 2 of 3 voters respond, 2 votes are needed; one more failure would lose the quorum. n1 is the Raft leader in term 3.
 
             """, (await api.RunAsync("raft status")).Output);
         using var json = JsonDocument.Parse((await api.RunAsync("raft status -f json")).Output);
@@ -117,11 +117,11 @@ public sealed class RaftVerbTests : IAsyncLifetime
         api.Answers["GET /patroni"] = (200,
             """{"raft": {"role": "candidate", "term": 4, "commit_index": 42, "applied_index": 42, "leader": null, "peers": 3}}""");
         Assert.EndsWith(
-            "No leader of the group at this moment: 2 of 3 voters answer, 2 votes are needed. An election is under way, or the Raft ports cannot reach each "
-                + "other.\n",
+            "No Raft leader: 2 of 3 voters respond, 2 votes are needed. A Raft election is in progress, or the voters cannot reach each "
+                + "other's Raft ports.\n",
             (await api.RunAsync("raft status")).Output);
         Members("URL", "http://127.0.0.1:1", "http://127.0.0.1:1");
-        Assert.EndsWith("No quorum: 1 of 3 voters answer, 2 votes are needed. Nothing can be decided until 1 more is back.\n",
+        Assert.EndsWith("No quorum: 1 of 3 voters respond, 2 votes are needed. Failover and configuration changes are impossible. Start or reconnect 1 more voter.\n",
             (await api.RunAsync("raft status")).Output);
     }
 
@@ -140,7 +140,7 @@ public sealed class RaftVerbTests : IAsyncLifetime
         leader.Answers["GET /raft/members"] = (503, "");
         (_, output, error) = await api.RunAsync("raft members -f tsv");
         Assert.EndsWith("\t7200.0 s\n", output);
-        Assert.Contains("who was last seen long ago may be well", error);
+        Assert.Contains("a voter with an old 'Last seen' value may be healthy", error);
     }
 
     [Fact]
@@ -149,9 +149,9 @@ public sealed class RaftVerbTests : IAsyncLifetime
         api.Answers["GET /raft/members"] = (401, "the Raft group is open to holders of the cluster's secret");
         api.Answers["GET /state"] = (200, """{"peers": {"n1": {"raft_address": "10.0.0.1:7008", "api_url": "URL", "kind": "data"}}}""");
         var (code, output, error) = await api.RunAsync("raft status");
-        Assert.Equal((0, "Note: the group's id and the last contacts are not shown: the Raft group is open to holders of the cluster's secret\n"),
+        Assert.Equal((0, "Note: The Raft group ID and the last contact times are not shown: the Raft group is open to holders of the cluster's secret\n"),
             (code, error));
-        Assert.EndsWith("Quorum: 1 of 1 voters answer, 1 vote is needed; none more may be lost. n1 leads the group in term 3.\n", output);
+        Assert.EndsWith("Quorum: 1 of 1 voters respond, 1 vote is needed; one more failure would lose the quorum. n1 is the Raft leader in term 3.\n", output);
     }
 
     private static (int, string) Code((int Code, string Output, string Error) result) => (result.Code, result.Error);

@@ -36,12 +36,12 @@ public sealed class SiteVerbTests : IAsyncLifetime
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
         Assert.Equal(1, code);
         Assert.StartsWith(
-            "Error: far:5432 still takes writes: what it writes from now on is lost, and 256 bytes of WAL that are not here yet. Run demote-cluster there "
-                + "first", error);
+            "Error: The remote primary far:5432 still accepts writes. A promotion causes split brain, and loses 256 bytes of WAL "
+                + "and all later writes on that server. Run demote-cluster on the remote cluster", error);
         Assert.Empty(api.Requests);
         (code, _, error) = await api.RunAsync("promote-cluster lab --force");
         Assert.Equal(0, code);
-        Assert.StartsWith("Warning: far:5432 still takes writes", error);
+        Assert.StartsWith("Warning: The remote primary far:5432 still accepts writes", error);
         Assert.Equal("""PATCH /config {"standby_cluster":null}""", Assert.Single(api.Requests));
     }
 
@@ -65,7 +65,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
         Assert.Equal(1, code);
         Assert.StartsWith(
-            "Error: a server of the other site lives and does not say whether it still takes writes (far:5432: sorry, too many clients already). Try again",
+            "Error: A remote server is running and may still accept writes. Its status query failed (far:5432: sorry, too many clients already). Try again",
             error);
         Assert.Empty(api.Requests);
         Assert.Equal(0, (await CodeAndErrorAsync("promote-cluster lab --force")).Item1);
@@ -78,9 +78,9 @@ public sealed class SiteVerbTests : IAsyncLifetime
         Site("0/4000060", Far(false, "0/4000160"));
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
         Assert.Equal(1, code);
-        Assert.StartsWith("Error: far:5432 has 256 bytes of WAL that are not here yet. Give the token", error);
+        Assert.StartsWith("Error: far:5432 has 256 bytes of WAL that this cluster has not received. To wait for this WAL, pass the token", error);
         Assert.Empty(api.Requests);
-        Assert.Equal((0, "Warning: far:5432 has 256 bytes of WAL that are not here yet. It is promoted all the same, because you said --force\n"),
+        Assert.Equal((0, "Warning: far:5432 has 256 bytes of WAL that this cluster has not received. Promoting anyway because of --force.\n"),
             await CodeAndErrorAsync("promote-cluster lab --force"));
     }
 
@@ -89,7 +89,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
     {
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
         Assert.Equal(1, code);
-        Assert.StartsWith("Error: the leader does not say whether the other site still takes writes", error);
+        Assert.StartsWith("Error: The standby leader did not report whether the remote primary still accepts writes", error);
         Assert.Equal(0, (await CodeAndErrorAsync("promote-cluster lab --force")).Item1);
     }
 
@@ -100,8 +100,8 @@ public sealed class SiteVerbTests : IAsyncLifetime
         Site("0/4000060", Far(true, "0/4000060"));
         var (code, _, error) = await api.RunAsync($"promote-cluster lab --force --token {Token}");
         Assert.Equal(1, code);
-        Assert.StartsWith("Error: far:5432 still takes writes", error);
-        Assert.Contains("The demotion of this token was taken back", error);
+        Assert.StartsWith("Error: The remote primary far:5432 still accepts writes", error);
+        Assert.Contains("The demotion that produced this token was undone", error);
         Assert.Empty(api.Requests);
     }
 
@@ -116,7 +116,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         };
         var (code, output, error) = await api.RunAsync($"promote-cluster lab --force --token {Token}");
         Assert.Equal((0, ""), (code, error));
-        Assert.Contains("waiting: node0 has WAL to 0/4000028, and needs more than 0/4000028 of timeline 1\n", output);
+        Assert.Contains("Waiting: node0 has received WAL up to 0/4000028, but must pass 0/4000028 on timeline 1\n", output);
         Assert.Single(api.Requests);
     }
 
@@ -131,7 +131,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         };
         var (code, output, error) = await api.RunAsync($"promote-cluster lab --force --token {Token}");
         Assert.Equal((0, ""), (code, error));
-        Assert.Contains("waiting: no leader says how far it has come\n", output);
+        Assert.Contains("Waiting: No standby leader reports its WAL position\n", output);
         Assert.Single(api.Requests);
     }
 
@@ -142,7 +142,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         Site("0/40000A0", Far(false, "0/40000A0"), rest: ", \"replayed\": \"0/4000028\"");
         var (code, _, error) = await api.RunAsync($"promote-cluster lab --force --timeout 0.0000001 --token {Token}");
         Assert.Equal(1, code);
-        Assert.StartsWith("Error: node0 has WAL to 0/40000A0 and has replayed it to 0/4000028, and needs more than 0/4000028 after 0 seconds", error);
+        Assert.StartsWith("Error: Timed out after 0 seconds. node0 has received WAL up to 0/40000A0, but replay is at 0/4000028 and must pass 0/4000028", error);
         Assert.Empty(api.Requests);
         var known = api.Answers["GET /config"];
         api.Answers["GET /config"] = (200, """{"standby_cluster": {"host": "far", "recovery_min_apply_delay": "1h"}}""");
@@ -155,16 +155,16 @@ public sealed class SiteVerbTests : IAsyncLifetime
 
     [Theory]
     [InlineData("7711060563153238640:1:0/4000060",
-        "node1 has WAL to 0/4000060, and needs more than 0/4000060 after 0 seconds; nothing was changed. node0 has everything: without --token it is "
-            + "promoted, and must not fail before the others have it too")]
+        "Timed out after 0 seconds. node1 has received WAL up to 0/4000060, but must pass 0/4000060. node0 has all WAL. "
+            + "You can promote without --token, but data is lost if node0 fails before the replicas catch up. Nothing was changed.")]
     [InlineData("7711060563153238640:2:0/4000028",
-        "node0 has WAL to 0/40000A0, and needs more than 0/4000028 of timeline 2 after 0 seconds; nothing was changed. What is missing is lost if you "
-            + "promote without --token")]
+        "Timed out after 0 seconds. node0 has received WAL up to 0/40000A0, but must pass 0/4000028 on timeline 2. "
+            + "Check the replication from the remote cluster. A promotion without --token loses the missing WAL. Nothing was changed.")]
     [InlineData("7711060563153238640:1:0/3000028",
-        "node0 has WAL of timeline 1 to 0/40000A0, and with this token it ended at 0/3000028: it is not the newest token, or this cluster has followed a "
-            + "promotion that was lost over there, and must be set up anew. Nothing was changed")]
-    [InlineData("1:1:0/4000028", "this token is of system 1, and the cluster is 7711060563153238640; nothing was changed")]
-    [InlineData("soon", "'soon' is no token: demote-cluster prints one, such as 7711060563153238640:3:0/5000028")]
+        "node0 has WAL up to 0/40000A0 on timeline 1, beyond the token's position 0/3000028. Use the token of the latest demotion. "
+            + "If this is the latest token, this cluster has diverged from the remote cluster and must be re-created. Nothing was changed.")]
+    [InlineData("1:1:0/4000028", "The token belongs to another cluster: its system identifier is 1, not 7711060563153238640. Nothing was changed.")]
+    [InlineData("soon", "'soon' is not a valid token. Use the token that demote-cluster printed, such as 7711060563153238640:3:0/5000028.")]
     public async Task Without_what_the_token_names_nothing_is_promoted(string token, string problem)
     {
         Site("0/40000A0", Far(false, "0/40000A0"));
@@ -177,7 +177,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
     {
         api.Answers["GET /config"] = (200, "{}");
         Site("0/4000060", null, "demoting");
-        Assert.Equal((1, "Error: lab has not stopped its primary after 0 seconds; its configuration is as it was before\n"),
+        Assert.Equal((1, "Error: Cluster lab has not stopped its primary after 0 seconds. The demotion was cancelled and the configuration was reverted. Check the leader's agent log.\n"),
             await CodeAndErrorAsync("demote-cluster lab --host far --force --timeout 0.0000001"));
         Assert.Equal(["""PATCH /config {"standby_cluster":{"host":"far"}}""", """PATCH /config {"standby_cluster":null} if "7" """.TrimEnd()], api.Requests);
     }
@@ -194,7 +194,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
             if (request == "PATCH /config") api.Answers["GET /cluster"] = (500, "busy");
             else if (request == "GET /cluster") api.Answers["GET /cluster"] = known;
         };
-        Assert.Equal((1, "Error: lab has not stopped its primary after 0 seconds; its configuration is as it was before\n"),
+        Assert.Equal((1, "Error: Cluster lab has not stopped its primary after 0 seconds. The demotion was cancelled and the configuration was reverted. Check the leader's agent log.\n"),
             await CodeAndErrorAsync("demote-cluster lab --host far --force --timeout 0.0000001"));
         Assert.Equal(2, api.Requests.Count);
     }
@@ -212,7 +212,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         var (code, error) = await CodeAndErrorAsync("demote-cluster lab --host far --force --timeout 0.0000001");
         Assert.Equal(1, code);
         Assert.EndsWith(
-            "lab may still demote its primary: look at 'dr status' as soon as its nodes can be asked; 'promote-cluster' takes the change back\n", error);
+            "lab may still be demoted. Run 'dr status' when its nodes are reachable. To undo the demotion, run 'promote-cluster'.\n", error);
         Assert.Single(api.Requests);
     }
 
@@ -262,38 +262,38 @@ public sealed class SiteVerbTests : IAsyncLifetime
     {
         Site("0/4000060", Far(true, "0/4000160"));
         Assert.Equal("""
-            lab follows a primary outside of it
-            this site:  node0, timeline 1, WAL to 0/4000060
-            other site: far:5432, primary, timeline 1, WAL to 0/4000160
-            a promotion now would lose 256 bytes of WAL, and all that is written there from now on; with demote-cluster there first, and its token here, nothing
+            lab is a standby cluster.
+            This cluster:   node0, timeline 1, WAL up to 0/4000060
+            Remote cluster: far:5432, primary, timeline 1, WAL up to 0/4000160
+            A promotion now would lose 256 bytes of WAL and all later writes on the remote primary. To avoid data loss, run demote-cluster there first, then promote-cluster --token here.
 
             """, (await api.RunAsync("dr status lab")).Output);
         Site("0/4000060", Far(true, "0/4000160"), rest: ", \"replayed\": \"0/4000028\"");
-        Assert.Contains("timeline 1, WAL to 0/4000060, replayed to 0/4000028\n", (await api.RunAsync("dr status lab")).Output);
+        Assert.Contains("timeline 1, WAL up to 0/4000060, replayed up to 0/4000028\n", (await api.RunAsync("dr status lab")).Output);
         Site("0/40000A0", Far(false, "0/40000A0"), rest: $", \"token\": \"{Token}\"");
         Assert.EndsWith(
-            $"its own WAL ended when it was demoted, token {Token}\nother site: far:5432, standby, timeline 1, WAL to 0/40000A0\na promotion now would lose "
-                + $"nothing that the other site has\nthe other site has everything that was acknowledged here\n", (await api.RunAsync("dr status")).Output);
+            $"Demotion token: {Token}\nRemote cluster: far:5432, standby, timeline 1, WAL up to 0/40000A0\nA promotion now would lose "
+                + $"none of the remote cluster's WAL.\nThe remote cluster has all commits that this cluster acknowledged.\n", (await api.RunAsync("dr status")).Output);
         // More than the shutdown checkpoint: promote-cluster refuses there.
         Site("0/40000A0", Far(false, "0/4000160"), rest: $", \"token\": \"{Token}\"");
-        Assert.EndsWith("it followed a promotion that this one has lost, and must be set up anew\n", (await api.RunAsync("dr status")).Output);
+        Assert.EndsWith("that this cluster never wrote. Re-create the remote cluster.\n", (await api.RunAsync("dr status")).Output);
         Site("0/4000160", Far(false, "0/4000028"), rest: $", \"token\": \"{Token}\"");
-        Assert.EndsWith("the other site does not have everything yet that was acknowledged here: promote it with the token, which waits\n",
+        Assert.EndsWith("does not yet have all commits that this cluster acknowledged. Promote the remote cluster with --token, which waits for the missing WAL.\n",
             (await api.RunAsync("dr status")).Output);
         // promote-cluster takes such a server for one that writes.
         Site("0/4000160", Far(false, "0/4000160") + ", \"refusal\": \"away:5432: sorry, too many clients already\"");
         Assert.EndsWith(
-            "a server there lives and does not say whether it takes writes (away:5432: sorry, too many clients already): a promotion now would lose what it "
-                + "has written and is not here, and all that it writes from now on\n", (await api.RunAsync("dr status")).Output);
+            "A remote server is running and may still accept writes. Its status query failed (away:5432: sorry, too many clients already). "
+                + "A promotion now would lose its unreplicated and future writes.\n", (await api.RunAsync("dr status")).Output);
         Site("0/4000160", "\"problem\": \"far: refused\"");
         Assert.EndsWith(
-            "other site: it does not answer (far: refused)\na promotion now would lose what was written there and is not here; how much nobody can tell\n",
+            "Remote cluster: unreachable (far: refused)\nA promotion now would lose any commits that were not replicated to this cluster. The amount is unknown.\n",
             (await api.RunAsync("dr status")).Output);
         Site("0/4000160", null, "nobody");
-        Assert.Equal("lab follows nobody; it has a primary of its own\nthis site:  node0, timeline 1, WAL to 0/4000160\n",
+        Assert.Equal("lab is not a standby cluster. It has its own primary.\nThis cluster:   node0, timeline 1, WAL up to 0/4000160\n",
             (await api.RunAsync("dr status")).Output);
         api.Answers.TryRemove("GET /site", out _);
-        Assert.Equal((1, "Error: node0 does not tell\n"), await CodeAndErrorAsync("dr status"));
+        Assert.Equal((1, "Error: The leader node0 did not report its status. Check its agent log.\n"), await CodeAndErrorAsync("dr status"));
     }
 
     private async Task<(int, string)> CodeAndErrorAsync(string commandLine)

@@ -32,7 +32,7 @@ public sealed class SlotVerbTests : IAsyncLifetime
             string.Join('\n', output.Split('\n')[..2]) + "\n");
         Assert.StartsWith("+ Replication slots: lab -", (await api.RunAsync("slots")).Output);
         api.Answers.TryRemove("GET /slots", out _);
-        Assert.Contains("node1\t\t\t\t\tdoes not tell its slots\n", (await api.RunAsync("slots -f tsv")).Output);
+        Assert.Contains("node1\t\t\t\t\tslots unknown: no response\n", (await api.RunAsync("slots -f tsv")).Output);
     }
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class SlotVerbTests : IAsyncLifetime
         Assert.Equal(3, api.Requests.Count);
         api.Answers["DELETE /slots/mine"] = (409, "The replication slot mine of node0 is in use: stop its consumer first.");
         Assert.Equal(1, (await api.RunAsync("slots --drop mine --force")).Code);
-        Assert.Equal((1, "Error: no member that answers has a replication slot 'other'\n"), await FailureAsync("slots --drop other --force"));
+        Assert.Equal((1, "Error: No reachable member has a replication slot 'other'. Run 'slots' for the list.\n"), await FailureAsync("slots --drop other --force"));
     }
 
     /// <summary>Whoever looks for what fills a disk has to know that not all were asked.</summary>
@@ -61,10 +61,10 @@ public sealed class SlotVerbTests : IAsyncLifetime
             ? map.With("raft", SettingMap.Empty.With("absent_since", new SettingScalar("2026-01-02T03:04:05+00:00", SettingScalarKind.Text)))
             : member)]));
         api.Answers["GET /cluster"] = (200, SettingJson.Write(document));
-        Assert.Contains("node1\t\t\t\t\tabsent since 2026-01-02T03:04:05+00:00: what its slots keep is not known\n",
+        Assert.Contains("node1\t\t\t\t\tslots unknown: not reporting since 2026-01-02 03:04:05 UTC\n",
             (await api.RunAsync("slots -f tsv")).Output);
         api.Answers["DELETE /slots/mine"] = (200, "The replication slot mine of node0 was dropped");
-        Assert.Contains("Note: node1 is absent and may have that slot too", (await api.RunAsync("slots --drop mine --force")).Error);
+        Assert.Contains("Note: node1 is not reporting and may also have this slot", (await api.RunAsync("slots --drop mine --force")).Error);
     }
 
     private async Task<(int, string)> FailureAsync(string commandLine, string input = "")
@@ -80,17 +80,17 @@ public sealed class SlotVerbTests : IAsyncLifetime
         MemberSlots[] members = [new("a", new("http://a"), [feed]), new("b", new("http://b"), [feed]), new("c", new("http://c"), []),
             new("d", new("http://d"), null)];
         Assert.Empty(SlotSurvey.LostFeeds([.. members], "a", ["b"]));
-        Assert.Equal("the change feed of replication slot feed (database shop) ends if c takes over: that slot is not there",
+        Assert.Equal("logical replication slot feed (database shop) will be lost if c takes over: the slot does not exist there",
             Assert.Single(SlotSurvey.LostFeeds([.. members], "a", ["b", "c", "d"])));
         Assert.Empty(SlotSurvey.LostFeeds([.. members], "c", ["a"]));
-        Assert.Equal("d does not tell its slots: whether a change feed would end is not known",
+        Assert.Equal("d did not report its slots, so logical replication slots were not checked",
             Assert.Single(SlotSurvey.LostFeeds([.. members], "d", ["a"])));
         var unready = (SettingMap)SettingJson.ParseObject("""{"name": "feed", "type": "logical", "database": "shop", "ready": false, "note": "why"}""",
             new List<ConfigurationProblem>())!;
-        Assert.Equal("the change feed of replication slot feed (database shop) may end or lack changes if b takes over: why",
+        Assert.Equal("logical replication slot feed (database shop) may be lost or miss changes if b takes over: why",
             Assert.Single(SlotSurvey.LostFeeds([new("a", new("http://a"), [feed]), new("b", new("http://b"), [unready])], "a", ["b"])));
         var late = (SettingMap)SettingJson.ParseObject("""{"name": "archive", "type": "physical", "ready": false}""", new List<ConfigurationProblem>())!;
-        Assert.StartsWith("the consumer of replication slot archive gets an error if b takes over",
+        Assert.StartsWith("the consumer of replication slot archive will get an error if b takes over",
             Assert.Single(SlotSurvey.LostFeeds([new("a", new("http://a"), []), new("b", new("http://b"), [late])], "a", ["b"])));
     }
 
@@ -98,7 +98,7 @@ public sealed class SlotVerbTests : IAsyncLifetime
     [Fact]
     public async Task A_primary_that_does_not_tell_its_slots_is_named_before_a_switchover()
     {
-        const string Unknown = "Warning: node0 does not tell its slots: whether a change feed would end is not known\n";
+        const string Unknown = "Warning: node0 did not report its slots, so logical replication slots were not checked\n";
         Assert.Equal((1, "Error: Aborting switchover\n"), await FailureAsync("switchover --candidate node1", "\n\nn\n"));
         api.Answers["GET /slots"] = (503, "not now");
         Assert.Equal((1, Unknown + "Error: Aborting switchover\n"), await FailureAsync("switchover --candidate node1", "\n\nn\n"));

@@ -13,6 +13,10 @@ public sealed class ValidateConfigTests : IDisposable
     public void Dispose() => fixture.Dispose();
 
     [Fact]
+    public async Task Agent_reads_the_file_of_the_config_file_option() =>
+        Assert.Equal(0, (await FakeApi.RunAsync(["witness", "-c", Write(1), "--validate-config", "-i"])).Code);
+
+    [Fact]
     public async Task A_port_in_use_is_a_mistake_unless_it_is_ignored_or_the_node_itself_runs()
     {
         using var other = new TcpListener(IPAddress.Loopback, 0);

@@ -24,7 +24,7 @@ public sealed class VerbTests : IAsyncLifetime
         var (code, output, _) = await FakeApi.RunAsync(["list", "lab", "-t", "-d", $"127.0.0.1:1,{api.Url}"]);
         Assert.Equal(0, code);
         Assert.Matches(@"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\n\+ Cluster: lab \(7711060563153238640\) -", output);
-        Assert.Equal((1, "Error: these nodes are the cluster 'lab', not 'other'\n"), await Failure("list other"));
+        Assert.Equal((1, "Error: These nodes belong to cluster 'lab', not 'other'. Correct the name, or select other nodes with -c or -d.\n"), await Failure("list other"));
     }
 
     private async Task<(int, string)> Failure(string commandLine, string input = "")
@@ -37,7 +37,7 @@ public sealed class VerbTests : IAsyncLifetime
     public async Task No_node_and_no_address_are_said_plainly()
     {
         var (code, _, error) = await FakeApi.RunAsync(["list", "-d", "127.0.0.1:1"]);
-        Assert.Equal((1, "Error: no node can be reached: http://127.0.0.1:1 (Connection refused)\n"), (code, error));
+        Assert.Equal((1, "Error: No node can be reached:\n  127.0.0.1:1 refused the connection. Check that the agent is running and listens on this port.\n"), (code, error));
     }
 
     [Theory]
@@ -47,9 +47,9 @@ public sealed class VerbTests : IAsyncLifetime
     [InlineData("raft add", "Try 'patroni-raft raft add --help' for help.\n")]
     [InlineData("restart", "Try 'patroni-raft restart --help' for help.\n")]
     [InlineData("flush lab something", "'something' is not one of 'restart', 'switchover'.\nTry 'patroni-raft flush --help' for help.\n")]
-    [InlineData("list -w 0", "0 is not above 0 and at most 86400 seconds.\nTry 'patroni-raft list --help' for help.\n")]
-    [InlineData("list -d ftp://x", "Error: 'ftp://x' is no address of a REST API: this cluster has no ftp to ask; write http://host:8008\n")]
-    [InlineData("", "Error: a command is missing; 'patroni-raft --help' shows them\n")]
+    [InlineData("list -w 0", "0 must be greater than 0 and at most 86400 seconds.\nTry 'patroni-raft list --help' for help.\n")]
+    [InlineData("list -d ftp://x", "Error: 'ftp://x' is not a REST API address. This cluster does not use ftp. Use http://host:8008.\n")]
+    [InlineData("", "Error: Missing command. Run 'patroni-raft --help' for the list of commands.\n")]
     public async Task Wrong_arguments_end_with_2_and_a_hint(string commandLine, string error)
     {
         var result = await FakeApi.RunAsync(commandLine.Split(' ', StringSplitOptions.RemoveEmptyEntries));
@@ -84,22 +84,22 @@ public sealed class VerbTests : IAsyncLifetime
     {
         api.Answers["GET /explain"] = (200,
             """{"now": {}, "takeover": [{"name": "node1", "fit": true, "reason": null, "synchronous": false, "lag": 40960}, {"name": "node2", "fit": false, "reason": "nofailover is set", "synchronous": false, "lag": 0}], "changes": [], "last_id": 1}""");
-        Assert.Equal("ok    node1 could take over from node0; it is 40 kB behind\nnote  node2 could not take over: nofailover is set\n",
+        Assert.Equal("ok    node1 can take over from node0 (replication lag: 40 kB)\nnote  node2 cannot take over: nofailover is set\n",
             await Run("switchover lab --check"));
         api.Answers["GET /patroni"] = (200,
-            """{"state": "running", "patroni": {"version": "4.1.4", "scope": "lab", "name": "node0"}, "raft": {"archive_waiting": 7, "transactions": {"oldest_seconds": 75, "oldest": "process 9, user app, database app", "prepared": 1, "oldest_prepared_seconds": 3600}, "sync": {"wanted": 2, "confirmed": 1, "degraded_since": "12:00"}}}""");
+            """{"state": "running", "patroni": {"version": "4.1.4", "scope": "lab", "name": "node0"}, "raft": {"archive_waiting": 7, "transactions": {"oldest_seconds": 75, "oldest": "process 9, user app, database app", "prepared": 1, "oldest_prepared_seconds": 3600}, "sync": {"wanted": 2, "confirmed": 1, "degraded_since": "2026-12-01 13:00:00.123456+01:00"}}}""");
         Assert.Equal(
             """
-            ok    node1 could take over from node0; it is 40 kB behind
-            note  7 WAL files wait for archive_command on node0; what is left of them is archived there before it follows the new primary
+            ok    node1 can take over from node0 (replication lag: 40 kB)
+            note  7 WAL files are waiting for archive_command on node0. node0 will archive the remaining files before it follows the new primary
             note  a transaction has been open for 75 s and would be rolled back (process 9, user app, database app)
-            note  1 prepared transaction waits for COMMIT PREPARED, for up to 3600 s: they go on to the new primary with their locks
-            note  there have been fewer synchronous standbys than wanted since 12:00: 1 of 2
+            note  1 prepared transaction is waiting for COMMIT PREPARED (oldest: 3600 s). Prepared transactions keep their locks on the new primary
+            note  only 1 of 2 required synchronous standbys have been available since 2026-12-01 12:00:00 UTC
 
             """, await Run("switchover lab --check --candidate node1"));
         (int code, string output, _) = await api.RunAsync("switchover --check --leader node1 --candidate node2");
         Assert.Equal(1, code);
-        Assert.EndsWith("\nno    node1 is not the leader, node0 is\nno    node2 could not take over\n", output);
+        Assert.EndsWith("\nno    the leader is node0, not node1\nno    node2 cannot take over\n", output);
         Assert.Empty(api.Requests);
     }
 
@@ -121,11 +121,11 @@ public sealed class VerbTests : IAsyncLifetime
         api.Answers["POST /reload"] = (202, "reload scheduled");
         var list = await Run("list");
         Assert.Contains("| node1  | 127.0.0.1:6401 | Replica | absent ", list);
-        Assert.EndsWith(" node1: absent since 2026-12-01T05:12:45+00:00\n", list);
+        Assert.EndsWith(" node1: not reporting since 2026-12-01 05:12:45 UTC\n", list);
         Assert.Contains("node1", await Run("list -f json"));
         Assert.DoesNotContain("for member node1", await Run("reload lab --force"));
         Assert.Equal(2, api.Requests.Count);
-        Assert.Equal((1, "Error: node1 is absent since 2026-12-01T05:12:45+00:00, so that it cannot be asked to reload\n"),
+        Assert.Equal((1, "Error: Cannot reload node1: the member has not reported since 2026-12-01 05:12:45 UTC. Check its agent and host.\n"),
             await Failure("reload lab node1 --force"));
         Assert.Equal((1, "Error: No candidates found to failover to\n"), await Failure("failover --candidate node1 --force"));
         Assert.Equal(2, api.Requests.Count);
@@ -143,8 +143,8 @@ public sealed class VerbTests : IAsyncLifetime
     [InlineData("switchover --candidate node1 --scheduled 2039-09-24T12:00:00Z", "\nn\n", "Aborting scheduled switchover")]
     [InlineData("failover --force", "", "Failover could be performed only to a specific candidate")]
     [InlineData("failover", "\n", "Failover could be performed only to a specific candidate")]
-    [InlineData("show-config other", "", "these nodes are the cluster 'lab', not 'other'")]
-    [InlineData("history other", "", "these nodes are the cluster 'lab', not 'other'")]
+    [InlineData("show-config other", "", "These nodes belong to cluster 'lab', not 'other'. Correct the name, or select other nodes with -c or -d.")]
+    [InlineData("history other", "", "These nodes belong to cluster 'lab', not 'other'. Correct the name, or select other nodes with -c or -d.")]
     public async Task Refusals_before_anything_is_sent(string commandLine, string input, string error)
     {
         Assert.Equal((1, $"Error: {error}\n"), await Failure(commandLine, input));
@@ -192,13 +192,13 @@ public sealed class VerbTests : IAsyncLifetime
     [InlineData("failover --candidate node1 --force", "")]
     public async Task A_failover_to_a_node_that_promised_not_to_stand_says_how_long_it_waits_and_what_is_lost(string commandLine, string input)
     {
-        const string Price = "What node0 commits until then and node1 does not receive is lost.";
+        const string Price = "Commits on node0 that do not reach node1 will be lost.";
         api.Answers["POST /failover"] = (200, "Successfully failed over to \"node1\"");
         Assert.DoesNotContain(Price, (await api.RunAsync(commandLine, input)).Output);
         api.Answers["GET /patroni"] = (200,
             api.Answers["GET /patroni"].Body.Replace("\"term\": 3", "\"term\": 3, \"failsafe_promise\": {\"holder\": \"node0\", \"seconds_left\": 17}"));
         string output = (await api.RunAsync(commandLine, input)).Output;
-        Assert.Contains("node1 promised it not to stand for another 17 s", output);
+        Assert.Contains("waits 17 s for the failsafe acknowledgement of node1", output);
         Assert.Contains(Price, output);
         if (input.Length > 0) Assert.True(output.IndexOf(Price, StringComparison.Ordinal) < output.IndexOf("Are you sure", StringComparison.Ordinal), output);
     }
@@ -210,7 +210,7 @@ public sealed class VerbTests : IAsyncLifetime
         api.Answers["GET /patroni"] = (200, api.Answers["GET /patroni"].Body.Replace("\"term\": 3", "\"term\": 3, \"archive_waiting\": 7"));
         (int code, string error) = await Failure("switchover --candidate node1", "\n\nn\n");
         Assert.Equal(1, code);
-        Assert.StartsWith("Note: 7 WAL files wait for archive_command on node0;", error);
+        Assert.StartsWith("Note: 7 WAL files are waiting for archive_command on node0.", error);
         Assert.Empty(api.Requests);
     }
 
@@ -404,7 +404,7 @@ public sealed class VerbTests : IAsyncLifetime
         Assert.Equal((1, "Error: Can not find a suitable member\n"), await Failure("dsn -m nobody"));
         Assert.Equal("postgresql://127.0.0.1:6400,127.0.0.1:6401,127.0.0.1:6402/?target_session_attrs=read-write\n", await Run("dsn lab --all"));
         Assert.Equal("postgresql://127.0.0.1:6401,127.0.0.1:6402,127.0.0.1:6400/?target_session_attrs=standby\n", await Run("dsn --all -r replica"));
-        Assert.Equal((1, "Error: No URI can tell the standby leader from the other standbys; leave --all away\n"),
+        Assert.Equal((1, "Error: A multi-host URI cannot select the standby leader. Omit --all.\n"),
             await Failure("dsn --all -r standby-leader"));
         Assert.Equal((1, "Error: --all and --member are mutually exclusive options\n"), await Failure("dsn --all -m node1"));
         Assert.EndsWith("\n\nnode0: Patroni 4.1.4 PostgreSQL 15.18\nnode1: Patroni 4.1.4 PostgreSQL 15.18\nnode2: Patroni 4.1.4 PostgreSQL 15.18\n",
@@ -429,9 +429,9 @@ public sealed class VerbTests : IAsyncLifetime
         api.Answers["POST /raft/members"] = (200, "");
         api.Answers["DELETE /raft/members/a b"] = (200, "");
         api.Answers["POST /raft/transfer"] = (503, "x is no member");
-        Assert.Equal("Success: 10.0.0.4:7008 is a member now\n", await Run("raft add 10.0.0.4:7008 --name n4 --force"));
+        Assert.Equal("Success: 10.0.0.4:7008 was added to the Raft group\n", await Run("raft add 10.0.0.4:7008 --name n4 --force"));
         var (_, output, _) = await FakeApi.RunAsync(["raft", "remove", "a b", "--force"], url: api.Url);
-        Assert.Equal("Success: a b is no member any more\n", output);
+        Assert.Equal("Success: a b was removed from the Raft group\n", output);
         Assert.Equal((1, "Error: x is no member (status 503)\n"), await Failure("raft transfer x --force"));
         Assert.Equal(["""POST /raft/members {"address":"10.0.0.4:7008","name":"n4"}""", "DELETE /raft/members/a b", """POST /raft/transfer {"to":"x"}"""],
             api.Requests);
@@ -449,7 +449,7 @@ public sealed class VerbTests : IAsyncLifetime
                 $"scope: s\nname: n\nrestapi: {{listen: '127.0.0.1:8008'}}\nraft: {{self_addr: '127.0.0.1:7008', data_dir: '{directory.FullName}/raft'}}\n");
             Assert.Equal((1, "Error: Aborting force-new-cluster\n"), await Failure($"raft force-new-cluster {file}", "n\n"));
             var (code, error) = await Failure($"raft force-new-cluster {file} --force");
-            Assert.Equal((1, $"Error: {directory.FullName}/raft holds no log: there is nothing to continue with.\n"), (code, error));
+            Assert.Equal((1, $"Error: {directory.FullName}/raft contains no Raft log. Check raft.data_dir, or run the command on a node that still has its Raft log.\n"), (code, error));
             // Root may have asked, and the agent could not use what root makes.
             Assert.False(Directory.Exists($"{directory.FullName}/raft"));
         }

@@ -57,7 +57,7 @@ public sealed partial class WatchTests : IAsyncLifetime
 
     private static string Draw(ClusterSight sight, WindowSize size, string? trouble = null, long afterMs = 1700, bool colors = false)
     {
-        string picture = new WatchPicture(size, colors, TimeZoneInfo.Utc).Draw(sight, trouble, (sight.Lease?.SeenMs ?? 0) + afterMs);
+        string picture = new WatchPicture(size, colors).Draw(sight, trouble, (sight.Lease?.SeenMs ?? 0) + afterMs);
         string[] lines = picture.Split('\n');
         Assert.Equal(size.Height, lines.Length);
         Assert.All(lines, line => Assert.True(colors || line.Length < size.Width, line));
@@ -108,8 +108,8 @@ public sealed partial class WatchTests : IAsyncLifetime
     public async Task A_lost_primary()
     {
         ClusterSight sight = await LookAsync("node1", "node2");
-        Assert.Contains("node0 does not renew its lease", Draw(sight, Usual, afterMs: 8_000));
-        Assert.Contains("over for 2.0 s", Draw(sight, Usual, afterMs: 12_000));
+        Assert.Contains("node0 is not renewing its lease", Draw(sight, Usual, afterMs: 8_000));
+        Assert.Contains("expired 2.0 s ago", Draw(sight, Usual, afterMs: 12_000));
         api.Node.Cluster.ClockMs += 20_000;
         api.Node.Do(new ExpireLeader(api.Node.Cluster.Lease.Epoch, api.Node.Cluster.Lease.LastRenewalIndex, false, new("node2")));
         api.Node.Do(new ExpireMember(new("node0"), api.Node.Cluster.State.Members[new("node0")].LastTouchIndex));
@@ -134,7 +134,7 @@ public sealed partial class WatchTests : IAsyncLifetime
     public async Task Without_anybody_who_answers_the_past_is_called_the_past()
     {
         ClusterSight sight = await LookAsync("node0", "node1", "node2");
-        Assert.StartsWith("lab: no node can be reached. What is shown is the past.", Draw(sight, Usual, "no node can be reached"));
+        Assert.StartsWith("lab: This view is out of date. no node can be reached", Draw(sight, Usual, "no node can be reached"));
     }
 
     [Fact]

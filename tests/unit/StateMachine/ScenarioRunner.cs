@@ -68,10 +68,9 @@ internal sealed class ScenarioRunner
                 return "later\n";
             case "explain":
                 return Quoted(
-                    StoryText.Render(new(null, [.. LeadershipStories.Tell(cluster.State.Events).Where(story => story.Ago == args.Number("ago", 1))]),
-                        TimeZoneInfo.Utc));
+                    StoryText.Render(new(null, [.. LeadershipStories.Tell(cluster.State.Events).Where(story => story.Ago == args.Number("ago", 1))])));
             case "situation":
-                return Quoted(StoryText.Render(new(Situations.Of(cluster.State, cluster.State.Events, Voters(args), cluster.NowMs), []), TimeZoneInfo.Utc));
+                return Quoted(StoryText.Render(new(Situations.Of(cluster.State, cluster.State.Events, Voters(args), cluster.NowMs), [])));
             default:
                 return Apply((cluster.NextId(1), Parse(args)));
         }
