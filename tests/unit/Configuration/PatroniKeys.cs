@@ -29,8 +29,8 @@ internal static class PatroniKeys
     /// <summary>The standing of a key and a word about it; null when nothing knows it.</summary>
     public static (KeyStanding Standing, string Word)? StandingOf(SettingSchema root, string path)
     {
-        if (LocalConfigurationSchema.ForeignStores.Contains(path)) return (KeyStanding.Refused, "replace the section by `raft`");
-        if (path.StartsWith("citus", StringComparison.Ordinal)) return (KeyStanding.Refused, "Citus is not part of this product");
+        if (LocalConfigurationSchema.ForeignStores.Contains(path)) return (KeyStanding.Refused, "replace the section with `raft`");
+        if (path.StartsWith("citus", StringComparison.Ordinal)) return (KeyStanding.Refused, "Citus is not supported");
         SettingSchema? at = root;
         foreach (string part in path.Replace("[]", ".[]").Split('.'))
         {
@@ -50,7 +50,7 @@ internal static class PatroniKeys
     /// <summary>The table of docs/configuration.md: what does not work as in Patroni.</summary>
     public static string Table()
     {
-        var text = new StringBuilder("\n### Keys of Patroni 4.1\n\nAll of them work, but for these:\n\n| key | here | |\n|---|---|---|\n");
+        var text = new StringBuilder("\n### Keys of Patroni 4.1\n\nAll keys are supported, except:\n\n| Key | Status | Note |\n|---|---|---|\n");
         foreach (var (place, root) in new[] { ("file", LocalConfigurationSchema.Root), ("dynamic", DynamicConfigurationSchema.Root) })
         {
             foreach (string key in Of(place))
