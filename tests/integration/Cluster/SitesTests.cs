@@ -5,7 +5,7 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.Cluster;
 
 /// <summary>
-/// The layout of two sites and a witness in a third (<c>docs/sites.md</c>): the other node of the site takes over, and when the site is lost, the other site
+/// Two sites and a witness in a third (<c>docs/topologies.md</c>): the other node of the site takes over, and when the site is lost, the other site
 /// does, with everything that was acknowledged.
 /// </summary>
 public sealed class SitesTests
