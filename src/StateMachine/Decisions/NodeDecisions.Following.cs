@@ -25,7 +25,7 @@ public static partial class NodeDecisions
         // In pause a reverted leader keeps its lease. Streaming restarts at the beginning of a segment, so its WAL would overwrite the complete copy here.
         if (view.State.Members.GetValueOrDefault(lease.Holder) is { Report.IsReverted: true } or { HighWater.IsOverwritten: true })
         {
-            string reason = $"not streaming or cloning from {lease.Holder}, because the data of {lease.Holder} was reverted to an older state";
+            string reason = $"not streaming or cloning from {lease.Holder}, because the data of {lease.Holder} went back in time";
             return view.Server is StandbyServer { Upstream: not null } && !FailedHere(view, ActionKind.Follow)
                 ? Detach(NodeRule.FollowDetach, reason)
                 : Decision.Wait(NodeRule.FollowWait, reason);

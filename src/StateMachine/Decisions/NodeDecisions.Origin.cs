@@ -38,7 +38,7 @@ public static partial class NodeDecisions
     /// <summary>Why this member has written WAL that PostgreSQL and pg_rewind would take for the leader's, or null.</summary>
     private static string? WrittenHere(NodeView view, Led led)
     {
-        if (RevertRules.IsOverwritten(view)) return "this member ran as a primary on data that was reverted to an older state, so its WAL differs from the leader's";
+        if (RevertRules.IsOverwritten(view)) return "this member ran as a primary on data that went back in time, so its WAL differs from the leader's";
         TimelineId newest = NewestTimeline(view.Data, view.Server);
         bool isByHand = view.Data is PresentData data
             && (Lineages.WasPromotedByHand(view.State, view.Self, data.Incarnation) || Lineages.IsPromotedByHand(view.State, view.Self, view.Report));

@@ -39,7 +39,7 @@ public static partial class NodeDecisions
         new("The agent is shutting down and has no quorum to release its lease.", Unheard),
         new("The agent is releasing its lease.", Releasing),
         new("A disk is full, failing or hung.", DiskTrouble),
-        new("The data was reverted to an older state.", WhenReverted),
+        new("The data went back in time.", WhenReverted),
         new("The local primary runs but does not serve clients.", WhenStalled),
         new("The agent is shutting down.", static view => LeaveSetFirst(view, Shutdown(view))),
         new("The member is manually fenced.", static view => LeaveSetFirst(view, Fenced(view))),

@@ -58,7 +58,7 @@ public static class RestoreRules
         }
         if (site.Obstacle is { } obstacle)
             return $"the restored data could not replace the live data atomically, because {obstacle}; fix the cause, or restore into a new cluster "
-                + "(see docs/point-in-time-recovery.md)";
+                + "(see docs/backup.md)";
         return site.Disks.FirstOrDefault(static disk => disk.FreeBytes < disk.DataBytes + ReservedBytes) is { } full
             ? $"only {Mebibytes(full.FreeBytes)} MiB is free on the disk of {full.Place}, but a second copy of the data needs "
                 + $"{Mebibytes(full.DataBytes + ReservedBytes)} MiB, including a reserve for PostgreSQL; free up disk space"
@@ -91,7 +91,7 @@ public static class RestoreRules
             ? $"{branch}, and the cluster is on timeline {led.Promotion.Timeline}. Some members run a version that cannot return to an earlier timeline: "
                 + "upgrade all members, then accept the data again"
             : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or restore into a new cluster "
-                + "(see docs/point-in-time-recovery.md)";
+                + "(see docs/backup.md)";
     }
 
     /// <summary>Whether a recorded promotion skipped a timeline, so that none of that timeline's own WAL is part of the leader's history.</summary>

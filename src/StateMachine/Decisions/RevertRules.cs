@@ -71,6 +71,6 @@ public static class RevertRules
 
     /// <summary>One sentence about <see cref="NodeView.MissingWal"/>.</summary>
     internal static string Describe(NodeView view, WalPosition missing) => IsOverwritten(view)
-        ? $"the data of {view.Self} was reverted to an older state: the member had WAL up to {missing}, and then ran as a primary from an earlier position"
-        : $"the data of {view.Self} was reverted to an older state (by a restore, a snapshot or truncation): the member had WAL up to {missing}, and now has less";
+        ? $"the data of {view.Self} went back in time: the member had WAL up to {missing}, and then ran as a primary from an earlier position"
+        : $"the data of {view.Self} went back in time (restore, snapshot rollback or truncation): the member had WAL up to {missing}, and now has less";
 }

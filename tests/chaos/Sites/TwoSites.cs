@@ -210,7 +210,7 @@ internal sealed partial class TwoSites : IAsyncDisposable
         foreach (ChaosNode node in Follower.DataNodes)
         {
             if (await Follower.NoteOfAsync(node) is not { } note || !note.Contains("reinitialize this member", StringComparison.Ordinal)) continue;
-            if (note.Contains("it is tried again", StringComparison.Ordinal)) continue;
+            if (note.Contains("; retrying after ", StringComparison.Ordinal)) continue;
             say($"            {node.Name} asks for it: {note}");
             if ((await Rest.SendAsync(HttpMethod.Post, node.ApiUrl + "/reinitialize", new JsonObject { ["force"] = true })).Status != 200) continue;
             Reinitialized++;

@@ -27,7 +27,7 @@ public sealed class HandPromotionTests
         await writer.StopAsync();
         old.SignalAgent(ProcessControl.SigTerm);
         Assert.Equal(0, await old.AgentExitAsync());
-        await cluster.LeaderlessAsync("promoted by hand");
+        await cluster.LeaderlessAsync("promoted manually");
 
         await SetNoFailoverAsync(cluster, complete, false);
         Assert.Same(complete, await cluster.PrimaryAsync());

@@ -35,7 +35,7 @@ public sealed class LostSlotTests
             replica.Start();
             await Wait.UntilAsync("the replica to say what is missing", async () =>
                 ((string?)(await replica.GetAsync("/patroni")).Json?["raft"]?["note"] ?? "")
-                    .Contains($"is gone from {primary.Name}", StringComparison.Ordinal));
+                    .Contains($"{primary.Name} has already removed WAL segment", StringComparison.Ordinal));
             await Wait.UntilAsync("the list to say what to do",
                 async () => (await cluster.CommandAsync("list")).Output.Contains("reinitialize", StringComparison.Ordinal));
 

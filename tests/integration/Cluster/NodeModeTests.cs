@@ -52,10 +52,10 @@ public sealed class NodeModeTests(SharedCluster shared)
         await cluster.VerifyAsync(writer);
 
         string audit = await RunAsync(cluster, "events", "--audit");
-        Assert.Contains($"{first.Name} was fenced", audit);
-        Assert.Matches($@"asked for by \S+@\S+ from 127\.0\.0\.1: strange noises", audit);
+        Assert.Contains($"{first.Name} was manually fenced", audit);
+        Assert.Matches($@"requested by \S+@\S+ from 127\.0\.0\.1: strange noises", audit);
         Assert.Contains("POST /restart", audit);
-        Assert.DoesNotContain("stood for election", audit);
+        Assert.DoesNotContain("became a candidate", audit);
     });
 
     [Fact]

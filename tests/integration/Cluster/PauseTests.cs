@@ -64,7 +64,7 @@ public sealed class PauseTests(SharedCluster shared)
         node.KillAgent();
         node.Start();
         await Wait.UntilAsync("the agent to wait for data",
-            async () => (await node.GetAsync("/patroni")).Body.Contains("there are no data here", StringComparison.Ordinal));
+            async () => (await node.GetAsync("/patroni")).Body.Contains("the data directory is empty and the cluster is paused", StringComparison.Ordinal));
         Assert.False(copy.HasExited);
         Assert.Empty(Directory.EnumerateFileSystemEntries(node.DataDirectory));
         await copy.StandardInput.WriteLineAsync();

@@ -47,7 +47,7 @@ public sealed class RefusedLoginTests(SharedCluster shared)
         string before = (await cluster.Nodes[0].GetAsync("/config")).Body;
         ApiAnswer locking = await cluster.PatchConfigAsync(Hba(Locking));
         Assert.Equal(400, locking.Status);
-        Assert.Contains("would lock the agent out of PostgreSQL: no line is for user \"postgres\"", locking.Body);
+        Assert.Contains("would lock the agent out of PostgreSQL: no line matches user \"postgres\"", locking.Body);
         Assert.Contains("cannot read the line", (await cluster.PatchConfigAsync(Hba("host all all 127.0.0.1/32 skram"))).Body);
         Assert.Contains("would lock the replicas out", (await cluster.PatchConfigAsync(Hba("host all all 127.0.0.1/32 scram-sha-256"))).Body);
         Assert.Equal(before, (await cluster.Nodes[0].GetAsync("/config")).Body);

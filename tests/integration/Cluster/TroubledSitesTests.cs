@@ -83,7 +83,7 @@ public sealed class TroubledSitesTests
         var section = new JsonObject { ["standby_cluster"] = new JsonObject { ["host"] = "127.0.0.1", ["port"] = next.PostgresPort } };
         await Wait.UntilAsync("the wish to follow the other site", async () => (await first.PatchConfigAsync(section)).Status == 200);
         await Wait.UntilAsync("what the demotion waits for",
-            async () => (await old.GetAsync("/cluster")).Body.Contains("as soon as archive_command", StringComparison.Ordinal));
+            async () => (await old.GetAsync("/cluster")).Body.Contains("the demotion is waiting for archive_command", StringComparison.Ordinal));
         Assert.True(await old.IsPrimaryAsync());
         await old.SqlAsync("INSERT INTO kept VALUES (5)");
         File.Delete(gate);

@@ -32,7 +32,7 @@ public sealed class DiskHealthTests
     {
         DiskHealth disk = Probes(Fresh, DiskHealth.FailuresToTrouble, "Input/output error");
         Assert.Equal(DiskState.Failing, disk.State);
-        Assert.Equal("the disk of the data directory fails: Input/output error", disk.Reason);
+        Assert.Equal("the disk of the data directory is failing: Input/output error", disk.Reason);
     }
 
     [Fact]
@@ -40,7 +40,7 @@ public sealed class DiskHealthTests
     {
         DiskHealth disk = Probes(Fresh, DiskHealth.FailuresToTrouble, free: DiskHealth.DataBytes - 1);
         Assert.Equal(DiskState.Full, disk.State);
-        Assert.Equal("the disk of the data directory is full: less than 16 MiB are left", disk.Reason);
+        Assert.Equal("the disk of the data directory is full: less than 16 MiB is free", disk.Reason);
         Assert.Equal(DiskState.Healthy, Probes(Fresh, 10, free: DiskHealth.DataBytes).State);
     }
 
@@ -72,7 +72,7 @@ public sealed class DiskHealthTests
         Assert.Equal(DiskState.Healthy, disk.State);
         disk = disk.Observe(probe, 10_000 + HungAfter + DiskHealth.SecondLookMs, HungAfter);
         Assert.Equal(DiskState.Hung, disk.State);
-        Assert.Equal("the disk of the data directory hangs: a small write does not end within 5000 ms", disk.Reason);
+        Assert.Equal("the disk of the data directory hangs: a test write did not finish within 5000 ms", disk.Reason);
     }
 
     [Fact]

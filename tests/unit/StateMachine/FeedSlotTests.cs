@@ -263,7 +263,7 @@ public sealed class FeedSlotTests
         cluster.Accept(cluster.Stand("b", End.Value + 100));
         cluster.Promote(2, 1, End.Value + 100);
         Assert.Equal("Keep Ended", Feed(View(cluster, "b")));
-        Assert.Contains("its consumer has to begin anew", FeedSlots.Trouble(View(cluster, "b")));
+        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "b")));
         Assert.Equal("Keep Needed", Feed(View(cluster, "b", Made with { IsSynced = true })));
         Assert.Empty(FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true })));
         // Who wants it anew says so.
@@ -381,7 +381,7 @@ public sealed class FeedSlotTests
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
         Assert.Equal("Drop Former", Feed(View(cluster, "b", Made)));
         Assert.Equal("Keep StaleCopy", Feed(View(cluster, "b", Made with { IsSynced = true })));
-        Assert.Contains("restart it", FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true })));
+        Assert.Contains("restart this member", FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true })));
     }
 
     [Fact]
@@ -389,21 +389,21 @@ public sealed class FeedSlotTests
     {
         TestCluster cluster = Cluster();
         Assert.Empty(FeedSlots.Trouble(View(cluster, "a", Made)));
-        Assert.Contains("made without failover", FeedSlots.Trouble(View(cluster, "a", Made with { IsFailover = false })));
+        Assert.Contains("created without the failover option", FeedSlots.Trouble(View(cluster, "a", Made with { IsFailover = false })));
         Assert.Equal("Mark Plain", Feed(View(cluster, "a", Made with { IsFailover = false, Active = true })));
-        Assert.Contains("another database or plugin", FeedSlots.Trouble(View(cluster, "a", Made with { Plugin = "wal2json" })));
-        Assert.Contains("has to begin anew", FeedSlots.Trouble(View(cluster, "a", Made with { WalStatus = "lost" })));
-        Assert.Contains("has to begin anew",
+        Assert.Contains("database or plugin differs", FeedSlots.Trouble(View(cluster, "a", Made with { Plugin = "wal2json" })));
+        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "a", Made with { WalStatus = "lost" })));
+        Assert.Contains("resynchronize its consumer",
             SlotRules.Trouble(View(cluster, "a", Made with { InvalidationReason = "rows_removed" }), DiskHealth.Of("data directory", DiskHealth.DataBytes)));
         Assert.False(SlotPlan.Of(View(cluster, "a", Made with { IsFailover = false })).Single(static duty => duty.Name == "feed").IsReady);
         Assert.True(SlotPlan.Of(View(cluster, "a", Made)).Single(static duty => duty.Name == "feed").IsReady);
         NodeView pending = View(cluster, "a");
         pending = pending with { Report = pending.Report with { PendingRestartJson = """{"wal_level":{"old_value":"replica","new_value":"logical"}}""" } };
         Assert.Equal("Keep Restart", Feed(pending));
-        Assert.Contains("is made when PostgreSQL was restarted", FeedSlots.Trouble(pending));
+        Assert.Contains("until wal_level = logical takes effect", FeedSlots.Trouble(pending));
         cluster.Accept(new RegisterPeer(TestCluster.PeerOf("feed")));
         Report(cluster, "feed");
-        Assert.Contains("a member has a slot of that name", FeedSlots.Trouble(View(cluster, "a")));
+        Assert.Contains("a member's slot has the same name", FeedSlots.Trouble(View(cluster, "a")));
     }
 
     /// <summary>PostgreSQL copies from a primary only, and lets nobody drop a copy.</summary>
@@ -413,7 +413,7 @@ public sealed class FeedSlotTests
         NodeView view = View(Cluster(), "b", Made with { IsSynced = true });
         Assert.Empty(FeedSlots.Trouble(view));
         view = view with { Traits = new() { ReplicateFrom = new("c") } };
-        Assert.Contains("restart it, and they are dropped", FeedSlots.Trouble(view));
+        Assert.Contains("restart this member to drop the copies", FeedSlots.Trouble(view));
         Assert.Equal("Keep Uncopied", Feed(view));
         Assert.Equal("Keep StaleCopy", Feed(view with { Traits = new() { NoStream = true } }));
     }
@@ -569,12 +569,12 @@ public sealed class FeedSlotTests
                 "s{{i}}":{"type":"logical","database":"shop","plugin":"pgoutput"}
                 """)) + "}}";
         Assert.Null(UnsupportedSettings.Refusal(Config(SlotPositions.Capacity), "{}"));
-        Assert.Contains("take another out first", UnsupportedSettings.Refusal(Config(SlotPositions.Capacity + 1), Config(SlotPositions.Capacity)));
+        Assert.Contains("remove another logical slot first", UnsupportedSettings.Refusal(Config(SlotPositions.Capacity + 1), Config(SlotPositions.Capacity)));
     }
 
     [Theory]
-    [InlineData("""{"postgresql":{"parameters":{"wal_level":null}}}""", "postgresql.parameters.wal_level: is needed as it is by the logical slot feed")]
-    [InlineData("""{"postgresql":{"use_slots":false}}""", "postgresql.use_slots: is needed as it is by the logical slot feed")]
+    [InlineData("""{"postgresql":{"parameters":{"wal_level":null}}}""", "postgresql.parameters.wal_level: cannot be changed while the logical slot feed")]
+    [InlineData("""{"postgresql":{"use_slots":false}}""", "postgresql.use_slots: cannot be changed while the logical slot feed")]
     [InlineData("""{"postgresql":{"parameters":{"wal_level":null}},"slots":null}""", null)]
     [InlineData("""{"ttl":20}""", null)]
     public void What_logical_slots_need_cannot_be_taken_away(string patch, string? refusal)

@@ -87,7 +87,7 @@ public sealed class FitnessTests
         ProblemList told = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, "a certificate ends"));
         MemberReport report = Report(Streaming(), world => world with { Slots = [slot], Report = world.Report with { Problems = told } },
             probe: new(1, 2, 100, ""));
-        Assert.StartsWith("a certificate ends; replication slot barman", report.Note);
+        Assert.StartsWith("a certificate ends; inactive replication slot barman", report.Note);
     }
 
     /// <summary>What the agent of a streaming standby makes of what it sees goes into the log.</summary>

@@ -210,7 +210,7 @@ public sealed class FollowMarkTests
         AnotherIsRecorded();
         NodeView view = Stopped(first, 3) with { Mark = new(own, new(2)) };
         // Not recorded, hence cloned anew all the same, for that reason.
-        Assert.Contains("not in the recorded lineage", NodeDecisions.Decide(view).Reason);
+        Assert.Contains("last promotion is not in the cluster's timeline history", NodeDecisions.Decide(view).Reason);
         Assert.DoesNotContain("received", NodeDecisions.Decide(view with { Mark = new(Newest.Epoch, new(2)) }).Reason);
     }
 

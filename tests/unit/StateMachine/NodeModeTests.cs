@@ -49,7 +49,7 @@ public sealed class NodeModeTests
         Assert.Equal(("mode.set", Ann), (told.Rule, told.By));
         ModeOrder order = cluster.State.Members[B].Maintenance!;
         Assert.Equal(("ann@desk", "new disk", (long?)until), (order.By, order.Reason, order.UntilUnixMs));
-        Assert.Equal($"b was taken into maintenance by ann@desk until {ModeOrder.Utc(until)}: new disk", EventSentences.Of(told.Event));
+        Assert.Equal($"b was put into node maintenance by ann@desk until {ModeOrder.Utc(until)}: new disk", EventSentences.Of(told.Event));
         cluster.Accept(new TouchMember(B, Report("b") with { ReceiveLsn = new(2000) }));
         cluster.Silence("b");
         Assert.Equal(order, SnapshotCodec.Decode(SnapshotCodec.Encode(cluster.State)).Members[B].Maintenance);
@@ -151,8 +151,8 @@ public sealed class NodeModeTests
         cluster.By = Ann;
         cluster.Accept(new SetNodeMode(B, NodeMode.Maintenance, null));
         cluster.Accept(new SetNodeMode(C, NodeMode.Fence, null));
-        Assert.Equal("it was taken into maintenance by ann@desk: new disk", WhyNot(B));
-        Assert.Equal("an operator fenced it", WhyNot(C));
+        Assert.Equal("the member was put into node maintenance by ann@desk: new disk", WhyNot(B));
+        Assert.Equal("manually fenced by an operator", WhyNot(C));
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
         Assert.Null(WhyNot(B));
     }
@@ -217,7 +217,7 @@ public sealed class NodeModeTests
         Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(running).Effects));
         Decision rest = NodeDecisions.Decide(stopped);
         Assert.Equal(("operator.fenced", 0), (rest.Rule, rest.Effects.Length));
-        Assert.Contains("b was fenced by ann@desk: new disk", rest.Reason);
+        Assert.Contains("b was manually fenced by ann@desk: new disk", rest.Reason);
         Decision asked = NodeDecisions.Decide(stopped with { Request = NodeRequest.Restart });
         Assert.Contains("patroni-raft unfence b", Assert.IsType<RefuseRequest>(Assert.Single(asked.Effects)).Reason);
         cluster.Accept(new EndNodeMode(B, NodeMode.Fence, 0, false));

@@ -82,10 +82,10 @@ public sealed class OperatorDecisionTests
     }
 
     [Theory]
-    [InlineData(78, 0, "PostgreSQL was started again since it was scheduled")]
-    [InlineData(78, -5000, "PostgreSQL was started again since it was scheduled")]
-    [InlineData(Started, 15_001, "the time noon passed while it could not be done")]
-    [InlineData(0, 15_001, "the time noon passed while it could not be done")]
+    [InlineData(78, 0, "PostgreSQL has already been restarted since the request")]
+    [InlineData(78, -5000, "PostgreSQL has already been restarted since the request")]
+    [InlineData(Started, 15_001, "the restart could not be performed at the scheduled time noon")]
+    [InlineData(0, 15_001, "the restart could not be performed at the scheduled time noon")]
     [InlineData(0, 15_000, null)]
     [InlineData(Started, 0, null)]
     public void A_scheduled_restart_is_dropped_when_it_is_done_or_stale(long started, long lateMs, string? reason)
@@ -163,10 +163,10 @@ public sealed class OperatorDecisionTests
         Assert.Equal(new RestartAction(null, A),
             RestartIn(replica with { Server = new ServerStopped(), Data = (PresentData)replica.Data with { ShutDownCleanly = true } }, "operator.restart"));
 
-        Refused(asked with { Lease = null, MayBeWritable = false, Server = new ServerStopped() }, "this node's leadership is not renewed yet");
-        Refused(replica with { Server = new ServerStopped(), Data = new NoData() }, "it has no data to start with");
+        Refused(asked with { Lease = null, MayBeWritable = false, Server = new ServerStopped() }, "this member has not renewed its lease yet; check the quorum with patroni-raft raft status and try again");
+        Refused(replica with { Server = new ServerStopped(), Data = new NoData() }, "this member has no usable data directory");
         Refused(replica with { Server = new ServerStopped(), Data = (PresentData)replica.Data with { IsStandby = false } },
-            "it is a former primary that crashed, and may hold WAL that the leader does not");
+            "this member is a former primary that crashed, and may have WAL that the leader lacks");
         cluster.Expire();
         Refused(replica with { State = cluster.State }, "the cluster has no leader");
     }

@@ -106,7 +106,7 @@ public sealed class RefusedLoginTests
 
     [Fact]
     public void What_was_not_answered_by_PostgreSQL_is_told_without_a_code() =>
-        Assert.Equal("PostgreSQL runs and its agent cannot connect: certificate expired",
+        Assert.Equal("PostgreSQL is running but the agent cannot connect: certificate expired",
             new ServerRefusing(PostgresRole.Primary, "", "certificate expired", 0).Reason);
 
     private static NodeView Ending(NodeView view, long leaseAgeMs, long toldAgoMs) => view with

@@ -56,7 +56,7 @@ public sealed class ReplicaSourceTests
         Tag(cluster, "d", """{"replicatefrom":"b"}""");
         NodeView circle = View(cluster, Crashed with { IsStandby = true }, traits, standby);
         Assert.Equal("follow.steady", NodeDecisions.Decide(circle).Rule);
-        Assert.Equal("replicatefrom leads in a circle (b -> c -> d -> b): the leader is followed", NodeDecisions.WhatFails(circle));
+        Assert.Equal("the replicatefrom tags form a cycle (b -> c -> d -> b), so this member streams from the leader; correct the tags", NodeDecisions.WhatFails(circle));
 
         // The leader follows nobody, whatever its tag says.
         Tag(cluster, "c", """{"replicatefrom":"a"}""");

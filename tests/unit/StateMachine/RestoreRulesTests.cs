@@ -36,8 +36,8 @@ public sealed class RestoreRulesTests
 
     [Theory]
     [InlineData("""{"pause":true}""", 2, 500, "the cluster is paused")]
-    [InlineData("{}", 1, 500, "the restored data are on timeline 1")]
-    [InlineData("{}", 2, 0, "cannot have left")]
+    [InlineData("{}", 1, 500, "the restored data is on timeline 1")]
+    [InlineData("{}", 2, 0, "cannot have forked from")]
     public void Restored_data_that_the_log_could_not_record_are_refused_before_anything_stops(string config, uint timeline, ulong fork, string reason)
     {
         TestCluster cluster = TestCluster.LedWith(config, "a", "b", "c");
@@ -49,10 +49,10 @@ public sealed class RestoreRulesTests
     public void Data_of_another_system_and_data_of_a_replica_are_refused()
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c");
-        Assert.Contains("system 7", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored with { SystemIdentifier = 7 }));
-        Assert.StartsWith("a leads", RestoreRules.WhyNotTaken(cluster.State, B, 0, Restored));
+        Assert.Contains("system identifier 7,", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored with { SystemIdentifier = 7 }));
+        Assert.EndsWith("only on the primary (current leader: a)", RestoreRules.WhyNotTaken(cluster.State, B, 0, Restored));
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null));
-        Assert.Equal("a switchover is under way", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored));
+        Assert.Equal("a switchover is in progress; try again when it has finished", RestoreRules.WhyNotTaken(cluster.State, A, 0, Restored));
     }
 
     /// <summary>They have more WAL, of what was left behind.</summary>
@@ -141,7 +141,7 @@ public sealed class RestoreRulesTests
 
     [Theory]
     [InlineData(2000, 1000, null, null)]
-    [InlineData(1500, 1000, null, "1500 MiB are free")]
+    [InlineData(1500, 1000, null, "1500 MiB is free")]
     [InlineData(2000, 1000, "/data is a mount point", "because /data is a mount point")]
     public void Nothing_is_restored_where_it_would_harm_what_runs(long freeMiB, long dataMiB, string? obstacle, string? reason)
     {
@@ -153,7 +153,7 @@ public sealed class RestoreRulesTests
     /// <summary>A tool that is not told otherwise writes into the places that they had, and so did PostgreSQL before it was mended.</summary>
     [Theory]
     [InlineData(true, 150018, null)]
-    [InlineData(false, 150018, "bootstrap.mine restores them beside those")]
+    [InlineData(false, 150018, "bootstrap.mine could overwrite the live tablespaces")]
     [InlineData(true, 130004, "PostgreSQL 13.4")]
     [InlineData(true, 130005, null)]
     [InlineData(true, 120008, "12.9 or newer")]
@@ -170,6 +170,6 @@ public sealed class RestoreRulesTests
     public void Every_disk_that_gets_a_part_has_room_for_it()
     {
         RestoreSite site = Site(null, "/fast/space") with { Disks = [new("/data", 9000L << 20, 1000L << 20), new("/fast/space", 1000L << 20, 900L << 20)] };
-        Assert.Contains("1000 MiB are free on the disk of /fast/space", RestoreRules.WhyNotBegun(site, "mine", true));
+        Assert.Contains("1000 MiB is free on the disk of /fast/space", RestoreRules.WhyNotBegun(site, "mine", true));
     }
 }

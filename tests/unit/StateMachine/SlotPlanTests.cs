@@ -347,7 +347,7 @@ public sealed class SlotPlanTests
         TestCluster cluster = Cluster("""{"slots":{"barman":0}}""");
         NodeView view = View(cluster, "a", Slot("b"), Slot("barman"), Slot("c", active: true)) with { Disks = DiskView.Healthy with { Data = full } };
         Assert.Equal("b advance GivenUp to 2000; barman keep Needed; c keep Needed", Plan(view));
-        Assert.StartsWith("replication slot barman, which nobody uses", SlotRules.Trouble(view, full));
+        Assert.StartsWith("inactive replication slot barman retains WAL", SlotRules.Trouble(view, full));
         Assert.Empty(SlotRules.Trouble(view with { Slots = [Slot("b"), Slot("barman", 1900)] }, full));
     }
 }

@@ -176,7 +176,7 @@ public sealed class SyncKeeperTests
         SyncProgress blocked = Next(alone).Progress;
         Assert.True(blocked is { Confirmed: 1, DegradedSinceMs: 50_000, BlockedSinceMs: 50_000 }, blocked.ToString());
         Assert.Null(SyncKeeper.WhyBlocked(blocked, alone.Server, 51_000));
-        Assert.Contains("nobody can write", SyncKeeper.WhyBlocked(blocked, alone.Server, 55_000));
+        Assert.Contains("writes are blocked", SyncKeeper.WhyBlocked(blocked, alone.Server, 55_000));
 
         // Only its agent is gone: it confirms commits all the same.
         cluster.Silence("b");
