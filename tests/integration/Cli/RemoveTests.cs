@@ -22,7 +22,7 @@ public sealed class RemoveTests
         {
             await ConfirmAsync(healthy);
             await healthy.AnswerAsync("This cluster currently is healthy. Please specify the leader name to continue: ", primary.Name);
-            await healthy.ExpectAsync($"status code=409, ({primary.Name} holds the lease of the leader.");
+            await healthy.ExpectAsync($"status code=409, ({primary.Name} is still the leader.");
             Assert.Equal(1, await healthy.EndAsync());
         }
 

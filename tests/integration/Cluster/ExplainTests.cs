@@ -37,12 +37,12 @@ public sealed class ExplainTests
             });
             AssertStory(story, old, next);
             string text = await Wait.ForAsync("the same in words, not in the moment of a Raft election", async () =>
-                (await cluster.CommandAsync("explain")).Output is var output && output.StartsWith($"Now: {next.Name} leads", StringComparison.Ordinal)
+                (await cluster.CommandAsync("explain")).Output is var output && output.StartsWith($"Now: {next.Name} is the primary", StringComparison.Ordinal)
                     ? output
                     : null);
             AssertText(text, old, next);
             Printed byTimeline = await cluster.CommandAsync("explain", "--timeline", story["timeline"]!.ToString());
-            Assert.StartsWith($"The last change of leadership: the lease of {old.Name} expired, and {next.Name} took over\n", byTimeline.Output,
+            Assert.StartsWith($"Last leader change: the lease of {old.Name} expired, and {next.Name} took over\n", byTimeline.Output,
                 StringComparison.Ordinal);
             Assert.Contains("became the first leader of the new cluster", (await cluster.CommandAsync("explain", "2")).Output, StringComparison.Ordinal);
 
@@ -70,10 +70,10 @@ public sealed class ExplainTests
             return asked.ExitCode == 0 && (string?)JsonNode.Parse(asked.Output)!["now"]!["kind"] == "NoQuorum";
         });
         Printed told = await cluster.CommandAsync("explain");
-        Assert.StartsWith("Now: the Raft group has no quorum: 1 of 3 voters answer and 2 are needed, so nothing can be decided", told.Output,
+        Assert.StartsWith("Now: the Raft group has no quorum: 1 of 3 voters are reachable and 2 are needed, so no failover is possible", told.Output,
             StringComparison.Ordinal);
         Assert.Contains("force-new-cluster", told.Output, StringComparison.Ordinal);
-        Assert.EndsWith("No quorum: 1 of 3 voters answer, 2 votes are needed. Nothing can be decided until 1 more is back.\n",
+        Assert.EndsWith("No quorum: 1 of 3 voters respond, 2 votes are needed. Failover and configuration changes are impossible. Start or reconnect 1 more voter.\n",
             (await cluster.CommandAsync("raft", "status")).Output, StringComparison.Ordinal);
 
         // Nobody tells the next agent the configuration, and it must not take PostgreSQL for one that waits for another.
@@ -90,7 +90,7 @@ public sealed class ExplainTests
         string[] command = ["raft", "force-new-cluster", cluster.File, "--name", survivor.Name];
         Printed aborted = await Product.RunAsync(cluster.Root, command);
         Assert.Equal(1, aborted.ExitCode);
-        Assert.StartsWith($"{survivor.RaftAddress} becomes the only voter of a new generation of the group: 1 voter, 1 vote is needed, no loss is tolerated.\n",
+        Assert.StartsWith($"{survivor.RaftAddress} will be the only voter of a new generation of the Raft group: 1 voter, 1 vote is needed, no failure is tolerated.\n",
             aborted.Output, StringComparison.Ordinal);
         Printed forced = await Product.RunAsync(cluster.Root, [.. command, "--force"]);
         Assert.True(forced.ExitCode == 0, forced.Error);
@@ -99,7 +99,7 @@ public sealed class ExplainTests
         JsonNode status = JsonNode.Parse((await cluster.CommandAsync("raft", "status", "-f", "json")).Output)!;
         Assert.Equal((1, true, survivor.Name), ((int)status["voters"]!, (bool)status["quorum"]!, (string?)status["leader"]));
         Assert.Single((JsonArray)JsonNode.Parse((await cluster.CommandAsync("raft", "members", "-f", "json")).Output)!["members"]!);
-        Assert.Contains("an operator forced a new group, generation 2", (await cluster.CommandAsync("events")).Output, StringComparison.Ordinal);
+        Assert.Contains("an operator re-created the Raft group (generation 2)", (await cluster.CommandAsync("events")).Output, StringComparison.Ordinal);
     }
 
     /// <summary>The last change of leadership; null while it does not say that somebody leads, as in the moment of a Raft election.</summary>
@@ -134,10 +134,10 @@ public sealed class ExplainTests
 
     private static void AssertText(string text, TestNode old, TestNode next)
     {
-        Assert.StartsWith($"Now: {next.Name} leads under epoch ", text, StringComparison.Ordinal);
-        Assert.Contains($"\nThe last change of leadership: the lease of {old.Name} expired, and {next.Name} took over\n", text, StringComparison.Ordinal);
-        foreach (string title in new[] { "What happened", "Who could lead", $"Why {next.Name}", "How long it took", "What could be lost", "The former leader",
-            "The other members" })
+        Assert.StartsWith($"Now: {next.Name} is the primary on timeline ", text, StringComparison.Ordinal);
+        Assert.Contains($"\nLast leader change: the lease of {old.Name} expired, and {next.Name} took over\n", text, StringComparison.Ordinal);
+        foreach (string title in new[] { "What happened", "Candidates", $"Why {next.Name} was elected", "Duration", "Data loss assessment", "Previous leader",
+            "Other members" })
             Assert.Contains($"\n{title}\n", text, StringComparison.Ordinal);
         Assert.Contains($"{old.Name} renewed its lease for the last time", text, StringComparison.Ordinal);
     }

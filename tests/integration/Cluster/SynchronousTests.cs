@@ -24,7 +24,7 @@ public sealed class SynchronousTests
             int receiver = (int)await Wait.ForAsync("its WAL receiver", () => standby.TrySqlAsync("SELECT pid FROM pg_stat_wal_receiver"));
             ProcessControl.Signal(receiver, ProcessControl.SigStop);
             await writer.MoreAsync(20);
-            await ToldAsync(cluster, $"{standby.Name} left the set: it did not confirm the WAL that it was sent");
+            await ToldAsync(cluster, $"{standby.Name} left the set: stopped acknowledging WAL");
             ProcessControl.Signal(receiver, ProcessControl.SigCont);
             await SetAsync(cluster, """{"postgresql": {"parameters": {"wal_sender_timeout": null}}}""");
             standby = await SynchronousAsync(cluster, "sync_standby", 1);

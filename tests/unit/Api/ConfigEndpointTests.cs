@@ -64,7 +64,7 @@ public sealed class ConfigEndpointTests
             Assert.True(status == 200, text);
             return answer.Headers.TryGetValues("Raft-Note", out IEnumerable<string>? notes) ? string.Join('\n', notes) : "";
         }
-        Assert.DoesNotContain("when somebody leads", await NotesOf("POST", "/config/check"));
+        Assert.DoesNotContain("when the cluster has a leader", await NotesOf("POST", "/config/check"));
         api.Node.Do(new ExpireLeader(cluster.Lease.Epoch, cluster.Lease.LastRenewalIndex, false));
         string vacant = await NotesOf("PATCH", "/config");
         Assert.Contains("only node0 or node2 can be elected", vacant);

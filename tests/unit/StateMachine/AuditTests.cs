@@ -102,7 +102,7 @@ public sealed class AuditTests
         cluster.By = Ann;
         cluster.Accept(new NoteRequest(new("b"), "POST /restart", 200));
         EventRecord noted = Assert.Single(cluster.Last.Events);
-        Assert.Equal(("b was asked for POST /restart, and answered 200", Ann), (EventSentences.Of(noted.Event), noted.By));
+        Assert.Equal(("b received POST /restart and responded with HTTP 200", Ann), (EventSentences.Of(noted.Event), noted.By));
         // A script that tries again and again must not push a failover out of the history.
         cluster.Accept(new NoteRequest(new("b"), "POST /restart", 200));
         Assert.Empty(cluster.Last.Events);

@@ -34,7 +34,9 @@ public sealed class GroundsTests
         foreach (TestCluster cluster in new[] { earlier, later })
         {
             cluster.Refuse(OutcomeCode.StaleEpoch, new RenewLeader(new(1, 3), A, 10_000, false, default, []));
-            Assert.Equal($"The epoch in force is {cluster.Lease.Epoch} of a, not 1.3.", cluster.Last.Outcome.Reason);
+            Assert.Equal(cluster == earlier
+                ? $"The epoch in force is {cluster.Lease.Epoch} of a, not 1.3."
+                : $"The current lease has epoch {cluster.Lease.Epoch} and belongs to a. The request was for epoch 1.3.", cluster.Last.Outcome.Reason);
             cluster.Expire();
             Assert.Equal("a did not renew its lease for 10000 ms", cluster.Vacancy.Detail);
             Assert.Equal(cluster.State.AppliedIndex, SnapshotCodec.Decode(SnapshotCodec.Encode(cluster.State)).AppliedIndex);

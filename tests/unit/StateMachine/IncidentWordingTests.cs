@@ -21,7 +21,7 @@ public sealed class IncidentWordingTests
         TestCluster cluster = TestCluster.Led("a", "b").Upgraded();
         cluster.Release(reason);
         cluster.Accept(cluster.Stand("b", 0x5000));
-        string text = StoryText.Render(new(null, LeadershipStories.Tell(cluster.State.Events)), TimeZoneInfo.Utc);
+        string text = StoryText.Render(new(null, LeadershipStories.Tell(cluster.State.Events)));
         Assert.Equal(isAdded, text.Contains("Clients were also without service during the stall of a", StringComparison.Ordinal));
     }
 

@@ -71,7 +71,7 @@ public sealed class MemberProblemTests
         Assert.Null(Situations.Of(cluster.State, [], [], cluster.NowMs + 60_000, leaseAgeMs: 500).Failover);
         Situation late = Situations.Of(cluster.State, [], [], cluster.NowMs, leaseAgeMs: 5_000);
         Assert.Equal(new(C, 5_000), late.Failover);
-        Assert.Equal<string>(["b could take over", "c could take over"], late.Reasons);
+        Assert.Equal<string>(["b can take over", "c can take over"], late.Reasons);
     }
 
     [Fact]

@@ -79,7 +79,7 @@ public sealed class NarrativeTests
         // Nor where the primary's own vacancy is no longer kept.
         int election = cluster.State.Events.ToList().FindLastIndex(static record => record.Event is LeaderElected);
         LeadershipStory cut = LeadershipStories.Tell(cluster.State.Events[election..])[0];
-        Assert.Equal("nobody has won yet; the cluster's WAL was known to go to 0/5000", cut.Loss.Sentence);
+        Assert.Equal("Not known until a leader is elected: the cluster's WAL had reached 0/5000.", cut.Loss.Sentence);
         Assert.StartsWith("b last held its lease", cut.Steps[0].Sentence);
     }
 
@@ -92,8 +92,8 @@ public sealed class NarrativeTests
         ImmutableArray<EventRecord> events = [.. cluster.State.Events.Select(static record =>
             record.Event is LeaderPromoted ? record with { Event = (ClusterEvent)Sample(typeof(StandbyLeaderFollowed))! } : record)];
         LeadershipStory story = LeadershipStories.Tell(events)[0];
-        Assert.Equal("nobody has won yet; the cluster's WAL was known to go to 0/5000", story.Loss.Sentence);
-        Assert.Contains("the cluster's WAL went to 0/5000", story.Steps[0].Sentence);
+        Assert.Equal("Not known until a leader is elected: the cluster's WAL had reached 0/5000.", story.Loss.Sentence);
+        Assert.Contains("the cluster's WAL had reached 0/5000", story.Steps[0].Sentence);
     }
 
     [Fact]

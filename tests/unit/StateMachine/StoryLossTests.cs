@@ -49,7 +49,7 @@ public sealed class StoryLossTests
         cluster.Accept(cluster.Stand("c", 900));
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(LossKind.NothingAcknowledged, Loss(cluster).Kind);
-        Assert.EndsWith("1 of a, c had to answer without being ahead of it, and c (WAL to 0/384) did", Loss(cluster).Sentence);
+        Assert.EndsWith("1 of a, c to confirm having no newer WAL. Confirmed by: c (WAL up to 0/384).", Loss(cluster).Sentence);
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class StoryLossTests
         TestCluster cluster = Lost(1, "b", "c");
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Contains(Situations.Of(cluster.State, cluster.State.Events, [], cluster.NowMs).Reasons,
-            static reason => reason.StartsWith("synchronous mode: only a, b, c can be elected, a standby when 1 of", StringComparison.Ordinal));
+            static reason => reason.StartsWith("synchronous mode: only a, b, c can be elected. A standby needs 1 of", StringComparison.Ordinal));
         Assert.Contains("--accept-data-loss", new HandoverResult(1, null, new("b"), "failover").Unknown(20, null, cluster.State).Text);
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null) { AcceptsDataLoss = true });
         Assert.Contains(LeadershipStories.Tell(cluster.State.Events)[0].Steps, static step => step.Sentence.Contains("accepting the loss"));
@@ -77,7 +77,7 @@ public sealed class StoryLossTests
         }
         Force(cluster, "b", 1000);
         Assert.Equal(LossKind.Possible, Loss(cluster).Kind);
-        Assert.EndsWith("had to answer without being ahead of it, and nobody did", Loss(cluster).Sentence);
+        Assert.EndsWith("to confirm having no newer WAL. Confirmed by: no member.", Loss(cluster).Sentence);
     }
 
     [Theory]
@@ -100,7 +100,7 @@ public sealed class StoryLossTests
         cluster.Accept(new RaiseGeneration(2, "forced"));
         Force(cluster, name, 1000);
         Assert.Equal(LossKind.Possible, Loss(cluster).Kind);
-        Assert.Contains("the group was formed anew", Loss(cluster).Sentence);
+        Assert.Contains("The Raft group was re-created", Loss(cluster).Sentence);
     }
 
     [Theory]

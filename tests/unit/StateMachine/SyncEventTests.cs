@@ -95,19 +95,20 @@ public sealed class SyncEventTests
     {
         TestCluster cluster = Cluster(On);
         cluster.Accept(cluster.Sync(0, "b", "c"));
-        Assert.Equal(("sync.added", "the synchronous standbys of a are b, c; c entered the set: it has every acknowledged commit"), Told(cluster));
+        Assert.Equal(("sync.added", "the synchronous standbys of a were set to b, c; c entered the set with every acknowledged commit"), Told(cluster));
         cluster.Accept(cluster.Sync(0, "b"));
         cluster.Accept(cluster.Sync(1, "b", "c"));
-        Assert.Equal(("sync.added", "the synchronous standbys of a are b, c, quorum 1; c entered the set"), Told(cluster));
+        Assert.Equal(("sync.added", "the synchronous standbys of a were set to b, c, quorum 1; c entered the set"), Told(cluster));
         cluster.Accept(cluster.Sync(0, "b", "c"));
         cluster.Accept(new RemovePeer(new("c")));
-        Assert.Equal(("sync.removed", "the synchronous standbys of a are b; c left the set: it was removed from the cluster"), Told(cluster));
+        Assert.Equal(("sync.removed", "the synchronous standbys of a were set to b; c left the set: removed from the cluster"), Told(cluster));
 
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         cluster.Renew(0);
         cluster.Accept(cluster.Sync(0));
-        Assert.Equal(("sync.degraded", "b has no synchronous standby: nobody else may be elected; a left the set: it has yet to follow the new primary"),
+        Assert.Equal(("sync.degraded",
+            "b was left without a synchronous standby, so no replica was eligible for automatic failover; a left the set: not yet streaming from the new primary"),
             Told(cluster));
     }
 
