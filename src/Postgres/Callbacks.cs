@@ -92,7 +92,7 @@ public sealed partial class Callbacks
     }
 
     private static (ChildProcess? Child, string? Error) Start(Order order) => ShellWords.Split(order.Command) is not [var file, .. var arguments]
-        ? (null, "it is empty or has an unclosed quote")
+        ? (null, "the command is empty or has an unclosed quote")
         : ChildProcess.Start(ChildSpec.OfUser(file, [.. arguments, order.Name, order.Role, order.Settings.Scope]) with
         {
             // A file, so that a chatty callback that outlives its output's reader does not die of it.

@@ -65,5 +65,6 @@ public static class ForceNewCluster
     }
 
     private static RaftStartException NoLog(string dataDirectory) =>
-        new(RaftStartFailure.DirectoryLost, $"{dataDirectory} holds no log: there is nothing to continue with.");
+        new(RaftStartFailure.DirectoryLost, $"{dataDirectory} contains no Raft log. Check raft.data_dir, or run the "
+            + "command on a node that still has its Raft log.");
 }

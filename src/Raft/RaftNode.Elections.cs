@@ -73,8 +73,8 @@ public sealed partial class RaftNode
             : null;
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message = "The Raft group has no leader, and its disks are slow. The Raft election now allows {Milliseconds} ms "
-            + "for each fsync. Check the disk of raft.data_dir on every node")]
+        Message = "There is no Raft leader, and the disks are slow. The Raft election now allows {Milliseconds} ms for "
+            + "each fsync. Check the disk of raft.data_dir on every node")]
     private static partial void LogSlowDisks(ILogger logger, long milliseconds);
 
     [LoggerMessage(Level = LogLevel.Information,

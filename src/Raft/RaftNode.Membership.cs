@@ -38,7 +38,8 @@ public sealed partial class RaftNode
         if (Members.Contains(address))
         {
             return new MembershipChange(
-                MembershipChangeStatus.AlreadyMember, $"{RaftAddress.Format(address)} is a member already. If it lost its Raft directory, remove it first.");
+                MembershipChangeStatus.AlreadyMember, $"{RaftAddress.Format(address)} is already a member. If that node "
+                    + "lost its Raft directory, run `patroni-raft raft remove` for it first.");
         }
 
         if (await InviteAsync(address, cancellation) is { } refusal)
@@ -50,7 +51,8 @@ public sealed partial class RaftNode
             token => current.AddMemberAsync(address, token),
             () => Members.Contains(address),
             $"{RaftAddress.Format(address)} is a voter now.",
-            new MembershipChange(MembershipChangeStatus.Unreachable, $"{RaftAddress.Format(address)} could not catch up with the log."),
+            new MembershipChange(MembershipChangeStatus.Unreachable, $"{RaftAddress.Format(address)} could not catch up "
+                + "with the Raft log. Check its agent log and the network, then try again."),
             cancellation);
     }
 
@@ -64,19 +66,22 @@ public sealed partial class RaftNode
 
         if (!Members.Contains(address))
         {
-            return new MembershipChange(MembershipChangeStatus.NotMember, $"{RaftAddress.Format(address)} is not a member.");
+            return new MembershipChange(MembershipChangeStatus.NotMember, $"{RaftAddress.Format(address)} is not a member "
+                + "of the Raft group.");
         }
 
         if (address.Equals(SelfEndPoint))
         {
-            return new MembershipChange(MembershipChangeStatus.IsLeader, "The leader cannot remove itself; transfer leadership first.");
+            return new MembershipChange(MembershipChangeStatus.IsLeader, "The Raft leader cannot remove itself. Run "
+                + "`patroni-raft raft transfer` first.");
         }
 
         return await ChangeAsync(
             token => current.RemoveMemberAsync(address, token),
             () => !Members.Contains(address),
-            $"{RaftAddress.Format(address)} is no longer a member; stop it.",
-            new MembershipChange(MembershipChangeStatus.Unknown, "The change was not committed."),
+            $"{RaftAddress.Format(address)} is no longer a member. Stop its agent.",
+            new MembershipChange(MembershipChangeStatus.Unknown, "The membership change was not committed. Check "
+                + "`patroni-raft raft status`, then try again."),
             cancellation);
     }
 
@@ -208,7 +213,8 @@ public sealed partial class RaftNode
 
     private MembershipChange NotLeading() => new(
         MembershipChangeStatus.NotLeader,
-        LeaderEndPoint is { } leader ? $"This node does not lead; ask {RaftAddress.Format(leader)}." : "There is no leader now.");
+        LeaderEndPoint is { } leader ? $"This node is not the Raft leader. Send the request to {RaftAddress.Format(leader)}." :
+            "There is no Raft leader. Check that a majority of the agents are running, then try again.");
 
     /// <summary>Asks the new node who it is, and opens it for this group.</summary>
     private async Task<MembershipChange?> InviteAsync(EndPoint address, CancellationToken cancellation)
@@ -221,22 +227,24 @@ public sealed partial class RaftNode
             var facts = await client.GetFactsAsync(address, limit.Token);
             if (!facts.Self.Equals(address))
             {
-                return new MembershipChange(MembershipChangeStatus.Unreachable, $"The node at {name} calls itself {RaftAddress.Format(facts.Self)}.");
+                return new MembershipChange(MembershipChangeStatus.Unreachable, $"The node at {name} has raft.self_addr "
+                    + $"{RaftAddress.Format(facts.Self)}. Use that address.");
             }
 
             if (!facts.HasLog || (facts.Identity.IsKnown ? facts.Identity != meta.Identity : facts.Members.Length > 0))
             {
                 return new MembershipChange(
                     MembershipChangeStatus.NotEmpty,
-                    $"{name} does not wait to be added: it is forming a group of its own or carries data of another one. Start it with an empty Raft "
-                        + $"directory and raft.join.");
+                    $"{name} cannot be added: it is forming a new Raft group or has the data of another group. Start that "
+                        + "node with an empty Raft directory and raft.join.");
             }
 
             if (facts.WantedTransport != transport.Name)
             {
                 return new MembershipChange(
                     MembershipChangeStatus.OtherTransport,
-                    $"{name} has raft.transport: {facts.WantedTransport}, and this group runs over {transport}: it must be the same on all nodes.");
+                    $"{name} has raft.transport: {facts.WantedTransport}, but this Raft group uses {transport}. The "
+                        + "setting must be the same on all nodes.");
             }
 
             await client.InviteAsync(address, limit.Token);
@@ -260,13 +268,15 @@ public sealed partial class RaftNode
         // The exact type is one of the transport's own.
         catch (RaftProtocolException)
         {
-            return new MembershipChange(MembershipChangeStatus.AnotherChangeRuns, "Another membership change is running; wait for it.");
+            return new MembershipChange(MembershipChangeStatus.AnotherChangeRuns, "Another membership change is in "
+                + "progress. Try again when it has finished.");
         }
         catch (Exception e) when (IsProposalFailure(e) || e is MemberUnavailableException)
         {
             cancellation.ThrowIfCancellationRequested();
             return new MembershipChange(MembershipChangeStatus.Unknown,
-                "Leadership was lost, or the time was over, during the change; look at the members, then ask again.");
+                "The result of the membership change is unknown, because it timed out or the Raft leader changed. Check "
+                    + "`patroni-raft raft status` before you try again.");
         }
     }
 }

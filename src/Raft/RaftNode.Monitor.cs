@@ -131,7 +131,15 @@ public sealed partial class RaftNode
         if (seen.IsLeader != before.IsLeader || !Equals(seen.Leader, before.Leader))
         {
             Interlocked.Increment(ref leadershipChanges);
-            LogLeadership(logger, seen.IsLeader, seen.Leader is null ? "nobody" : RaftAddress.Format(seen.Leader), seen.Term);
+            if (seen.Leader is null)
+            {
+                LogNoLeader(logger, seen.Term);
+            }
+            else if (seen.IsLeader == seen.Leader.Equals(SelfEndPoint))
+            {
+                // The library updates the two values separately, so they can disagree for a moment.
+                LogLeadership(logger, seen.IsLeader, RaftAddress.Format(seen.Leader), seen.Term);
+            }
         }
 
         Interlocked.Exchange(ref leadershipMoved, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
@@ -204,10 +212,15 @@ public sealed partial class RaftNode
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Raft leader is {Leader} (this node leads: {IsLeader}), term {Term}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "No Raft leader is known (term {Term}). Waiting for a Raft election")]
+    private static partial void LogNoLeader(ILogger logger, long term);
+
+    [LoggerMessage(Level = LogLevel.Information,
+        Message = "Raft leader is {Leader} (this node: {IsLeader}), term {Term}. This role is independent of the PostgreSQL primary")]
     private static partial void LogLeadership(ILogger logger, bool isLeader, string leader, long term);
 
     [LoggerMessage(Level = LogLevel.Error,
-        Message = "{Self} was removed from the group led by {Leader}. Stop it, or empty its Raft directory and let it join again")]
+        Message = "This node ({Self}) was removed from the Raft group, whose Raft leader is {Leader}. Stop this agent. "
+            + "To join again, empty its Raft directory and start it with raft.join")]
     private static partial void LogRemoved(ILogger logger, string self, string leader);
 }

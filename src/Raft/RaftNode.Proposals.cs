@@ -61,7 +61,7 @@ public sealed partial class RaftNode
         throw maybeAppended
             ? new ProposalOutcomeUnknownException(id,
                 $"The result of proposal {id} did not come back within {timeout.TotalMilliseconds:F0} ms; it may be applied later.")
-            : new NoLeaderException($"No Raft leader took proposal {id} within {timeout.TotalMilliseconds:F0} ms.");
+            : new NoLeaderException($"No Raft leader accepted proposal {id} within {timeout.TotalMilliseconds:F0} ms.");
     }
 
     /// <summary>

@@ -58,7 +58,7 @@ public sealed partial class RaftNode
     }
 
     [LoggerMessage(Level = LogLevel.Error,
-        Message = "The disk of the Raft log in {Path} hangs: a write has not ended within {Seconds} s. "
-            + "This node leaves the lead of the Raft group to another voter: check that disk")]
+        Message = "The disk of the Raft log in {Path} hangs: a write has not finished within {Seconds} s. This node "
+            + "steps down as Raft leader. Check that disk")]
     private static partial void LogStalled(ILogger logger, string path, double seconds);
 }

@@ -98,7 +98,7 @@ public sealed partial class RaftNode
             }
             catch (Exception e) when (e is OperationCanceledException or IOException or RaftStoppedException or InvalidOperationException)
             {
-                LogStopFailed(logger, e.Message);
+                LogStopFailed(logger, ErrorText.Of(e));
             }
 
             await ending.DisposeAsync();
@@ -162,7 +162,7 @@ public sealed partial class RaftNode
         catch (Exception e) when (e is not OperationCanceledException)
         {
             // Without a consensus the node would look alive and never hear of a leader again.
-            stopped.TrySetException(new RaftStoppedException($"The consensus could not be started over {chosen}: {e.Message}", e));
+            stopped.TrySetException(new RaftStoppedException($"Cannot start Raft with the transport {chosen}: {ErrorText.Of(e)}", e));
             _ = stopped.Task.Exception;
         }
         finally
@@ -279,11 +279,13 @@ public sealed partial class RaftNode
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The Raft group moves from {From} to {To}: proposals wait for the next election")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Switching the Raft transport from {From} to {To}. Cluster "
+        + "changes wait for the next Raft election")]
     private static partial void LogMoves(ILogger logger, string from, string to);
 
     [LoggerMessage(Level = LogLevel.Warning,
         Message =
-            "The Raft group still runs over {Running}; it moves to {Wanted} (raft.transport) when these are reachable and configured for it too: {Members}")]
+            "The Raft group still uses the transport {Running}. It switches to {Wanted} when these members are reachable "
+                + "and have the same raft.transport: {Members}")]
     private static partial void LogMoveWaits(ILogger logger, string running, string wanted, string members);
 }

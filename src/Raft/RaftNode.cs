@@ -176,7 +176,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         RaftStartException known => known,
         LogDamagedException => new RaftStartException(RaftStartFailure.LogDamaged, error.Message, error),
         IOException or UnauthorizedAccessException => new RaftStartException(
-            RaftStartFailure.DirectoryUnusable, $"The Raft directory {options.DataDirectory} (raft.data_dir) cannot be used: {error.Message}", error),
+            RaftStartFailure.DirectoryUnusable, $"The Raft directory {options.DataDirectory} (raft.data_dir) cannot be used: {ErrorText.Of(error)}", error),
         _ => null,
     };
 
@@ -310,7 +310,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            LogNameNotNoted(logger, directory.Files.Path, e.Message);
+            LogNameNotNoted(logger, directory.Files.Path, ErrorText.Of(e));
         }
     }
 
@@ -322,7 +322,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            LogReadable(logger, directory.Files.Path, e.Message);
+            LogReadable(logger, directory.Files.Path, ErrorText.Of(e));
         }
     }
 
@@ -360,7 +360,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         }
         catch (RaftStoppedException e)
         {
-            LogStopped(logger, e.Message);
+            LogStopped(logger, ErrorText.Of(e));
             stopped.TrySetException(e);
             _ = stopped.Task.Exception;
             await StopConsensusAsync();
@@ -368,18 +368,19 @@ public sealed partial class RaftNode : IAsyncDisposable
     }
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message = "A torn record of {Bytes} bytes at the end of the log in {Path} was cut off, as after a crash during a write; the log ends at index {Index}")]
+        Message = "Removed an incomplete record of {Bytes} bytes from the end of the Raft log in {Path}. This is "
+            + "expected after a crash during a write. The last index is now {Index}")]
     private static partial void LogTornTail(ILogger logger, long bytes, string path, long index);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The node's name was not noted in {Path}: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot record the node's name in {Path}: {Reason}")]
     private static partial void LogNameNotNoted(ILogger logger, string path, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The Raft directory {Path} cannot be closed to other users: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot restrict the permissions of the Raft directory {Path}: {Reason}")]
     private static partial void LogReadable(ILogger logger, string path, string reason);
 
-    [LoggerMessage(Level = LogLevel.Critical, Message = "The Raft node has stopped for good: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "Raft has stopped on this node: {Reason}. Fix the cause and restart the agent")]
     private static partial void LogStopped(ILogger logger, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The consensus did not stop cleanly: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Raft did not shut down cleanly: {Reason}")]
     private static partial void LogStopFailed(ILogger logger, string reason);
 }

@@ -109,7 +109,7 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
         catch (Exception error)
         {
             // Whatever was missing, memory or descriptors: it is asked for again.
-            found = before with { Of = null, Problem = error.Message, AtMs = BootClock.NowMs };
+            found = before with { Of = null, Problem = ErrorText.Of(error), AtMs = BootClock.NowMs };
         }
         finally
         {
@@ -133,12 +133,12 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
         if (now.Problem != before.Problem && now.Problem.Length > 0) LogProblem(now.Problem);
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The address {Address} is on this node now")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Added virtual IP {Address} to this node")]
     private partial void LogHere(VirtualAddress address);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The address {Address} is no longer on this node")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Removed virtual IP {Address} from this node")]
     private partial void LogGone(VirtualAddress address);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The addresses that follow the primary are not as they should be: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot manage the virtual IP: {Problem}")]
     private partial void LogProblem(string problem);
 }

@@ -64,7 +64,7 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
         catch (Exception error) when (error is HttpRequestException or SocketException or IOException or OperationCanceledException or UriFormatException
             or InvalidOperationException)
         {
-            LogSilent(name, error is OperationCanceledException ? "no answer in time" : error.Message);
+            LogSilent(name, error is OperationCanceledException ? "timed out" : ErrorText.Of(error));
             return false;
         }
     }
@@ -90,9 +90,10 @@ public sealed partial class FailsafeClient(ConfigurationStore configuration, Nod
         return buffer.ToArray();
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Failsafe mode: {Member} answered {Status}: {Text}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Failsafe mode: {Member} did not confirm this node as leader "
+        + "(HTTP {Status}): {Text}")]
     private partial void LogRefused(NodeName member, int status, string text);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Failsafe mode: {Member} did not answer: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Failsafe mode: {Member} is unreachable: {Reason}")]
     private partial void LogSilent(NodeName member, string reason);
 }

@@ -73,7 +73,7 @@ public sealed class PromiseKeeper
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return new(null, true, $"{book.Self} cannot keep a promise: {error.Message}");
+            return new(null, true, $"{book.Self} cannot store its failsafe acknowledgement: {ErrorText.Of(error)}");
         }
         finally
         {

@@ -19,8 +19,9 @@ public sealed partial class ActionExecutor
         // pg_rewind removes what waits for archive_command. One that was interrupted may have left half of a file.
         if (DirectoryWork.Find(instance.Settings.StateDirectory, instance.Settings.DataDir) is null)
             await ArchiveAsync(context, isDetached: false, cancellation, isRewound: true);
-        progress($"rewinding to {leader}");
-        if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
+        progress($"running pg_rewind against {leader}");
+        if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
+            + "the data directory");
         (PostgresAddress? address, string? unknown) = await FindAsync(leader, context, cancellation);
         if (address is null) return new(unknown!);
         var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>()) { Stalled = ReportStalled };
@@ -37,8 +38,9 @@ public sealed partial class ActionExecutor
     {
         NodeName source = action.Source;
         progress($"cloning from {source}");
-        if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
-        if (AddressOf(context.State, source) is not { } address) return new($"the address of {source} is not known");
+        if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
+            + "the data directory");
+        if (AddressOf(context.State, source) is not { } address) return new($"{source} has not reported its PostgreSQL address");
         if (action.OverData is not null && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
         if (action.OverData is { } permit) await SaveDiscardedWalAsync(permit, source, proof, context, cancellation);
         CloneResult result = await ClonerOf(instance.Settings).RunAsync(
@@ -64,8 +66,9 @@ public sealed partial class ActionExecutor
     /// <summary>The first member of a standby cluster: its data are the remote primary's, or come from a backup of it.</summary>
     private async Task<ActionOutcome> CopyRemoteAsync(DynamicConfiguration first, CancellationToken cancellation)
     {
-        progress("copying the remote primary");
-        if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
+        progress("cloning from the remote primary");
+        if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
+            + "the data directory");
         PostgresSettings known = SettingsOf(first), settings = known with { CreateReplicaMethods = known.RemoteReplicaMethods };
         CloneSource? source = null;
         if (first.Remote is { Host.Length: > 0 } remote)
@@ -75,7 +78,7 @@ public sealed partial class ActionExecutor
             else if (!settings.RestoresWithoutLeader) return new(error!);
         }
         CloneResult result = await ClonerOf(settings).RunAsync(new(source, proof),
-            done => progress(done.Percent is { } percent ? $"copying the remote primary: {percent} %" : "copying the remote primary"), cancellation);
+            done => progress(done.Percent is { } percent ? $"cloning from the remote primary: {percent} %" : "cloning from the remote primary"), cancellation);
         // It would be taken for this cluster's own.
         if (result is CloneResult.Done) DurableFile.Delete(Path.Combine(settings.DataDir, DataDirectory.DynamicConfigurationFile));
         return OutcomeOf(result);
@@ -85,7 +88,7 @@ public sealed partial class ActionExecutor
     {
         progress("restoring from a backup");
         return instance.Controller.VerifyStopped() is not { } proof
-            ? new("processes of the instance are left")
+            ? new("PostgreSQL processes are still running in the data directory")
             : OutcomeOf(
                 await ClonerOf(instance.Settings).RunAsync(new(null, proof, action.OverData, context.State.SystemIdentifier),
                     cancellation: cancellation));
@@ -98,7 +101,7 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> StartRestoredAsync(Epoch epoch, VerifiedStopped proof, TimeSpan patience, ActionContext context,
         CancellationToken cancellation)
     {
-        progress("taking the restored data");
+        progress("switching to the restored data");
         var copy = new RestoredCopy(instance.Settings);
         string problem;
         try
@@ -111,10 +114,11 @@ public sealed partial class ActionExecutor
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            problem = error.Message;
+            problem = ErrorText.Of(error);
         }
         ActionOutcome former = await StartPrimaryAsync(epoch, new(), patience, context, cancellation);
-        return new(former.Failure is { } also ? $"{problem}; and with the former data: {also}" : $"{problem}; it goes on with the former data");
+        return new(former.Failure is { } also ? $"{problem}; the start on the previous data also failed: {also}" :
+            $"{problem}; PostgreSQL was started on the previous data again");
     }
 
     private Cloner ClonerOf(PostgresSettings settings) => new(settings, instance.Logger<Cloner>()) { Stalled = ReportStalled };
@@ -123,17 +127,18 @@ public sealed partial class ActionExecutor
     {
         CloneResult.Refused refused => new(refused.Reason),
         CloneResult.Failed failed => new(failed.Reason),
-        CloneResult.Cancelled => new("it was cancelled"),
+        CloneResult.Cancelled => new("the clone was cancelled"),
         _ => ActionOutcome.Ok,
     };
 
     /// <summary>Nothing is replaced before who replaces it answered, and is of this cluster; null when it is so.</summary>
     private async Task<string?> WhyNotReplacedByAsync(NodeName source, ActionContext context, CancellationToken cancellation)
     {
-        if (AddressOf(context.State, source) is not { } address) return $"the address of {source} is not known";
+        if (AddressOf(context.State, source) is not { } address) return $"{source} has not reported its PostgreSQL address";
         (ulong? system, string? error) = await LeaderInspection.IdentifyAsync(address, instance.Settings.Replication, FenceLimit, cancellation);
-        return system is null ? $"{source} does not answer ({error})"
-            : system != context.State.SystemIdentifier ? $"{source} has system identifier {system}, the cluster's is {context.State.SystemIdentifier}"
+        return system is null ? $"cannot connect to {source} ({error})"
+            : system != context.State.SystemIdentifier ? $"{source} belongs to a different cluster: its system identifier "
+                + $"is {system}, but this cluster's is {context.State.SystemIdentifier}"
             : null;
     }
 
@@ -147,7 +152,8 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> RemoveDataAsync(RemoveDataAction action, ActionContext context, CancellationToken cancellation)
     {
         if (action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
-        if (instance.Controller.VerifyStopped() is not { } proof) return new("processes of the instance are left");
+        if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
+            + "the data directory");
         // WAL must not be reported as discarded while the directory has to stay.
         if (action.Permit.Treatment == DataTreatment.SetAside) KeptDirectories.Check(instance.Settings);
         if (action.ReplacedBy is { } leader) await SaveDiscardedWalAsync(action.Permit, leader, proof, context, cancellation);
@@ -172,17 +178,20 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> CopySlotsAsync(CopySlotsAction copy, ActionContext context, CancellationToken cancellation)
     {
         progress($"copying logical slots from {copy.Leader}");
-        if (AddressOf(context.State, copy.Leader) is not { } address) return new($"the address of {copy.Leader} is not known");
+        if (AddressOf(context.State, copy.Leader) is not { } address) return new($"{copy.Leader} has not reported its "
+            + "PostgreSQL address");
         IEnumerable<PermanentSlot> feeds = context.State.Settings.PermanentSlots.Where(slot => copy.Names.Contains(slot.Name));
         (IReadOnlyList<SlotFile>? found, string? error) = await PrimarySlots.ReadAsync(address, instance.Settings, feeds, FenceLimit, cancellation);
         if (found is null) return new(error);
-        if (found.Count == 0) return new($"{copy.Leader} does not have them as the section slots says ({string.Join(", ", copy.Names)})");
+        if (found.Count == 0) return new($"on {copy.Leader}, these logical slots are missing or differ from the slots "
+            + $"section of the configuration: {string.Join(", ", copy.Names)}");
         (ControlData? control, error) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
         if (control is null) return new(error);
         int segmentBytes = control.WalSegmentSizeBytes;
         bool IsUsable(SlotFile slot) => PrimarySlots.HasWalOf(instance.Settings, slot, segmentBytes);
         if (!found.Any(IsUsable))
-            return new($"their consumers are so far behind that the WAL from which they read is not here ({string.Join(", ", copy.Names)})");
+            return new($"this node lacks the WAL that these logical slots need: {string.Join(", ", copy.Names)}; let "
+                + "their consumers catch up");
         ActionOutcome stop = await StopAsync(false, context, cancellation);
         if (instance.Controller.VerifyStopped() is not { } proof) return stop;
         // A stop may remove WAL.
@@ -195,6 +204,7 @@ public sealed partial class ActionExecutor
         return start;
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The data directory is kept as {Path}, because {Reason}. Remove it when you no longer need it")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The old data directory was kept as {Path}, because {Reason}. "
+        + "Remove it when you no longer need it")]
     private partial void LogKept(string path, string reason);
 }

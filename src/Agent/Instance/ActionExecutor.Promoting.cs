@@ -30,7 +30,7 @@ public sealed partial class ActionExecutor
             WriteAwaited(context.FeedStandbys);
             instance.Controller.Reload();
         }
-        if (!permits(action.Epoch)) return new($"the lease of epoch {action.Epoch} ended before the promotion was ordered");
+        if (!permits(action.Epoch)) return new($"the lease of epoch {action.Epoch} expired before the promotion started");
         // First: what is left of another group would take the mark of this promotion along when it goes.
         DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
         var mark = new PromotionMarkFile(action.Epoch, action.From ?? context.Timeline, self, context.Incarnation);
@@ -97,7 +97,7 @@ public sealed partial class ActionExecutor
     private string? WhyStuck(RecoveryLook look, int startup, long elapsedMs, ActionContext context)
     {
         if (look.View.RestoreHangs(context.State.Settings)) return $"restore_command delivered nothing for {look.View.RestoreSilentMs / 1000} s";
-        if (look.StartupPid != 0 && look.StartupPid != startup) return "PostgreSQL crashed during its promotion and began recovery again";
+        if (look.StartupPid != 0 && look.StartupPid != startup) return "PostgreSQL crashed during its promotion and restarted recovery";
         long limitMs = Math.Max(ShortestStandstillMs, context.State.Settings.TtlMs);
         return Math.Min(look.StandstillMs, elapsedMs) >= limitMs && SwitchoverRules.IsFailoverPossible(CurrentState?.Invoke() ?? context.State, self, default)
             ? $"the promotion made no progress for {limitMs / 1000} s"

@@ -47,7 +47,8 @@ public sealed partial class ActionExecutor
             LogFormer(former.Names, failure);
             (ActionOutcome second, _) = await StartOnceAsync(files, mode, epoch, role, left, cancellation);
             if (second.Failure is { } also)
-                return Words(also) == Words(failure) ? outcome : new($"{failure}; and with {former.Names} as at its last start: {also}");
+                return Words(also) == Words(failure) ? outcome : new($"{failure}; a second start with the previous values "
+                    + $"of {former.Names} also failed: {also}");
             used = former;
             return second;
         }
@@ -78,12 +79,13 @@ public sealed partial class ActionExecutor
         keepsAccess = write is ConfigurationWrite.Written { KeepsAccess: true };
         // On disk before anything can be written: whoever finds it running without a lease must know whose it is.
         if (mode == LaunchMode.Primary) DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
-        if (mode == LaunchMode.Primary && !permits(epoch)) return (new($"the lease of epoch {epoch} ended before PostgreSQL was started"), false);
+        if (mode == LaunchMode.Primary && !permits(epoch)) return (new($"the lease of epoch {epoch} expired before "
+            + "PostgreSQL was started"), false);
         ImmutableArray<string> options = files.CommandLine(mode, control);
         LaunchResult launch = instance.Controller.Launch(new(mode, epoch, timeline is null ? options : options.Add($"{ForeignTimelines.Option}{timeline}")));
         if (launch is not LaunchResult.Launched launched) return (new(((LaunchResult.Refused)launch).Reason), false);
         StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, patience, cancellation);
-        if (result is StartProgress.Exited exited) return (new($"PostgreSQL exited while it started: {exited.Why}"), exited.GaveUp);
+        if (result is StartProgress.Exited exited) return (new($"PostgreSQL exited during startup: {exited.Why}"), exited.GaveUp);
         // Whoever recovers has taken all that a start judges.
         if (result is StartProgress.Ready || PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Starting })
             await files.KeepStartedAsync(CancellationToken.None);

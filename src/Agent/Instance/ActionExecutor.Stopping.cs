@@ -25,9 +25,9 @@ public sealed partial class ActionExecutor
     {
         ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, awaitsArchive: true);
         if (stop.Failure is not null || instance.Controller.VerifyStopped() is not { } proof) return stop;
-        progress("archiving what was left");
+        progress("archiving the remaining WAL");
         ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof, static () => false, cancellation);
-        return result?.Problem is { } problem ? new($"its WAL is not archived: {problem}") : ActionOutcome.Ok;
+        return result?.Problem is { } problem ? new($"the remaining WAL could not be archived: {problem}") : ActionOutcome.Ok;
     }
 
     private async Task<ActionOutcome> StopAsync(bool forHandover, ActionContext context, CancellationToken cancellation, bool mayHandOver = false,
@@ -35,7 +35,7 @@ public sealed partial class ActionExecutor
     {
         Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
         // A demotion fails without its last WAL in the archive, so a silent archive_command gets more time.
-        ProgressLimit standstill = LimitOf("the stopping PostgreSQL", awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings),
+        ProgressLimit standstill = LimitOf("the shutdown of PostgreSQL", awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings),
             instance.Settings.CheckpointLimit);
         Task hook = Task.CompletedTask;
         using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill, () => !hook.IsCompleted);
@@ -48,7 +48,7 @@ public sealed partial class ActionExecutor
             ?? (mayHandOver && HandoverRules.StopLimitMs(context.State, self) is { } limitMs
                 ? TimeSpan.FromMilliseconds(limitMs)
                 : instance.Settings.PgCtlTimeout);
-        string late = $"it did not stop within {patience.TotalSeconds:0.#} s";
+        string late = $"PostgreSQL did not stop within {patience.TotalSeconds:0.#} s";
         StopResult stop;
         try
         {
@@ -70,13 +70,13 @@ public sealed partial class ActionExecutor
 
     private async Task CheckpointAsync(CancellationToken cancellation)
     {
-        progress("writing a checkpoint, so that the stop is short");
+        progress("running a checkpoint to shorten the shutdown");
         using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         ending.CancelAfter(instance.Settings.CheckpointLimit);
         // A server that hangs does not answer the request to cancel either.
         ActionOutcome checkpoint = await ActionOutcome.OfAsync(
             async () => new((await instance.Commands.CheckpointAsync(ending.Token).WaitAsync(ending.Token)).Error));
-        if (checkpoint.Failure is { } error) LogHook("the checkpoint before the stop", error);
+        if (checkpoint.Failure is { } error) LogHook("The checkpoint before the shutdown", error);
     }
 
     /// <summary>The stop goes on whatever becomes of the command. No writes wait for it while another member leads.</summary>
@@ -172,7 +172,7 @@ public sealed partial class ActionExecutor
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            LogHook("synchronized_standby_slots", error.Message);
+            LogHook("Updating synchronized_standby_slots", ErrorText.Of(error));
         }
     }
 

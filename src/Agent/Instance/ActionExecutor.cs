@@ -41,7 +41,9 @@ public readonly record struct ActionOutcome(string? Failure)
         catch (Exception error)
         {
             // A fault of ours is named as one, for whoever has to find it.
-            return new(PassingFailure.Is(error) || error is OperationCanceledException ? error.Message : $"{error.GetType().Name}: {error.Message}");
+            return new(PassingFailure.Is(error) || error is OperationCanceledException
+                ? ErrorText.Of(error)
+                : $"internal error, please report it: {error.GetType().Name}: {ErrorText.Of(error)}");
         }
     }
 }
@@ -115,12 +117,12 @@ public sealed partial class ActionExecutor(
         }
         catch (OperationCanceledException)
         {
-            return new("it was cancelled");
+            return new("the operation was cancelled");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or InvalidOperationException)
         {
-            LogFailed(action.Kind, error.Message);
-            return new(error.Message);
+            LogFailed(action.Kind, ErrorText.Of(error));
+            return new(ErrorText.Of(error));
         }
     }
 
@@ -163,7 +165,7 @@ public sealed partial class ActionExecutor(
         var bootstrap = new Bootstrap(instance.Settings, instance.Controller, instance.Logger<Bootstrap>()) { Stalled = ReportStalled };
         BootstrapResult result = await bootstrap.RunAsync(cancellation);
         return result is BootstrapResult.Failed failed
-            ? new(failed.MovedTo is { } where ? $"{failed.Reason} (the unfinished directory is now {where})" : failed.Reason)
+            ? new(failed.MovedTo is { } where ? $"{failed.Reason} (the incomplete data directory was moved to {where})" : failed.Reason)
             : ActionOutcome.Ok;
     }
 
@@ -193,8 +195,8 @@ public sealed partial class ActionExecutor(
     private async Task<(PostgresAddress? Address, string? Error)> FindAsync(NodeName source, ActionContext context, CancellationToken cancellation)
     {
         if (source != RemotePrimary.Name)
-            return AddressOf(context.State, source) is { } known ? (known, null) : (null, $"the address of {source} is not known");
-        if (context.State.Settings.Remote is not { Host.Length: > 0 } remote) return (null, "standby_cluster has no host");
+            return AddressOf(context.State, source) is { } known ? (known, null) : (null, $"{source} has not reported its PostgreSQL address");
+        if (context.State.Settings.Remote is not { Host.Length: > 0 } remote) return (null, "standby_cluster.host is not set");
         (RemoteStatus? found, string? error) = await RemoteServers.FindAsync(remote, instance.Settings.Replication, FenceLimit, cancellation);
         return (found?.Address, error);
     }
@@ -223,7 +225,7 @@ public sealed partial class ActionExecutor(
             // What was promoted here and never recorded has the names of what the next primary will archive.
             if (!wasPrimary || proof is null || DataDirectory.NewestWal(instance.Settings.DataDir) > context.State.LatestPromotion?.Timeline) return;
         }
-        progress("archiving what the former primary had not archived");
+        progress("archiving WAL left from this node's time as primary");
         string led = NodeDecisions.ContextOf(context.State);
         // Who cancels the action does not mean the file that archive_command is at: half of it would stay in the archive.
         ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof,
@@ -266,7 +268,7 @@ public sealed partial class ActionExecutor(
     /// </summary>
     private async Task<ActionOutcome> EndDelayAsync(ActionContext context, CancellationToken cancellation)
     {
-        if (context.Status is not { } status) return new("PostgreSQL does not answer");
+        if (context.Status is not { } status) return new("PostgreSQL does not respond");
         var role = new ConfiguredRole.AsWritten { EndsDelay = true };
         ActionOutcome outcome = Apply(await instance.Configuration.WriteAsync(role, status.MajorVersion, cancellation));
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -316,7 +318,7 @@ public sealed partial class ActionExecutor(
 
     private async Task<ActionOutcome> FollowAsync(NodeName? upstream, ActionContext context, CancellationToken cancellation, bool tellAgain = false)
     {
-        if (context.Status is not { } status) return new("PostgreSQL does not answer");
+        if (context.Status is not { } status) return new("PostgreSQL does not respond");
         ConfiguredRole.Standby role = await StandbyAsync(upstream, context, cancellation);
         ConfigurationWrite write = await instance.Configuration.WriteAsync(role with { HasLogicalWal = status.HasLogicalWal }, status.MajorVersion,
             cancellation);
@@ -348,50 +350,52 @@ public sealed partial class ActionExecutor(
 
     [LoggerMessage(Level = LogLevel.Warning,
         Message =
-            "The shutdown checkpoint {Lsn} is on disk and {Heir} has it: the archiver is not waited for, and {Waiting} WAL files are archived by this node "
-                + "before it follows")]
+            "Stopping without waiting for the archiver: the shutdown checkpoint {Lsn} is on disk and {Heir} has received "
+                + "it. This node archives the remaining {Waiting} WAL files before it starts as a replica")]
     private partial void LogHandedOver(string lsn, NodeName heir, int waiting);
 
     [LoggerMessage(Level = LogLevel.Information,
-        Message = "Consumers of logical slots that had not confirmed the end of the WAL were sent away, so that PostgreSQL can stop: {Count}")]
+        Message = "Disconnected {Count} logical replication consumers that delayed the shutdown. They had not confirmed the last WAL")]
     private partial void LogSentAway(int count);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The passwords of {Users} were stored for md5; they are stored for scram-sha-256 now")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Converted the stored passwords of {Users} from md5 to scram-sha-256")]
     private partial void LogRenewed(string users);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Lines of pg_hba with scram-sha-256 do not let in {Users}, whose passwords are stored for md5: "
-        + "set them anew, or write md5, which takes both")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The passwords of {Users} are stored as md5, so pg_hba lines with "
+        + "scram-sha-256 reject these users. Set the passwords again, or use the method md5, which accepts both formats")]
     private partial void LogMd5(string users);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Archived {Count} WAL files that the former primary had not archived")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Archived {Count} WAL files left from this node's time as primary")]
     private partial void LogArchived(int count);
 
     [LoggerMessage(Level = LogLevel.Error,
-        Message = "{Left} WAL files of the former primary are not archived ({Reason}): the archive may lack them for good; a new base backup makes it whole")]
+        Message = "Could not archive {Left} WAL files left from this node's time as primary ({Reason}). The archive may "
+            + "have a permanent gap that breaks point-in-time recovery. Take a new base backup")]
     private partial void LogNotArchived(int left, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive has a timeline that is not the cluster's, for example from a trial restore: "
-        + "PostgreSQL is started to follow only timeline {Timeline}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive contains a timeline that does not belong to this "
+        + "cluster, for example from a test restore. Starting PostgreSQL with recovery restricted to timeline {Timeline}")]
     private partial void LogFixedTimeline(uint timeline);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Message}")]
     private partial void LogStalled(string message);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Action} begins")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Operation {Action} started")]
     private partial void LogBegin(ActionKind action);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Action} is done")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Operation {Action} finished")]
     private partial void LogDone(ActionKind action);
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "{Action} failed: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Operation {Action} failed: {Reason}")]
     private partial void LogFailed(ActionKind action, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "PostgreSQL is started once more with {Names} as at its last start: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "PostgreSQL failed to start. Retrying with the previous values of "
+        + "{Names}. The error was: {Reason}")]
     private partial void LogFormer(string names, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{What} failed: {Reason}")]
     private partial void LogHook(string what, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The unfinished data directory was moved to {Where}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The incomplete data directory was moved to {Where}")]
     private partial void LogMoved(string where);
 }

@@ -48,7 +48,7 @@ public sealed partial class AwaitedKeeper(LocalInstance instance, ILogger<Awaite
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            problem = error.Message;
+            problem = ErrorText.Of(error);
         }
         // Told again by the next turn.
         if (problem.Length > 0 && last == order) last = null;
@@ -57,9 +57,10 @@ public sealed partial class AwaitedKeeper(LocalInstance instance, ILogger<Awaite
         lastProblem = problem;
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Change feeds wait for the standbys of these slots: {Names}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Logical replication now waits for these standby slots "
+        + "(synchronized_standby_slots): {Names}")]
     private partial void LogTold(string names);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "synchronized_standby_slots: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot update synchronized_standby_slots: {Problem}")]
     private partial void LogProblem(string problem);
 }

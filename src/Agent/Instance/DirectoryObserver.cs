@@ -231,7 +231,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // Moved away or taken away in the middle of the look, or a disk that fails: it is looked at again soon.
-            Data = new UnusableData($"the data directory cannot be read: {error.Message}");
+            Data = new UnusableData($"the data directory cannot be read: {ErrorText.Of(error)}");
         }
         inspectedAt = at;
     }

@@ -96,7 +96,7 @@ public sealed class DiskProbe : IDisposable
             catch (Exception error) when (error is IOException { HResult: not (TooManyHere or TooManyOpen) } or UnauthorizedAccessException
                 or NotSupportedException)
             {
-                return (free, error.Message);
+                return (free, ErrorText.Of(error));
             }
         }
         return (free, "");

@@ -69,6 +69,7 @@ public sealed partial class HorizonWatch(LocalInstance instance, Action answered
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Whether the copies of logical slots can be read is not known: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot check whether the logical slots copied to this standby "
+        + "are usable: {Problem}")]
     private partial void LogProblem(string problem);
 }

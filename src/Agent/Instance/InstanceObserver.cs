@@ -93,7 +93,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 if (failures++ == 0)
                 {
                     failingSinceMs = now;
-                    LogFailedLook(instance.Logger<InstanceObserver>(), error.Message);
+                    LogFailedLook(instance.Logger<InstanceObserver>(), ErrorText.Of(error));
                 }
                 // What was seen last counts for a moment; after that nothing is known of a PostgreSQL that ran.
                 if (now - failingSinceMs >= BlindMs && directory.Data is { } data && instance.Controller.Current is not null)
@@ -119,7 +119,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         };
     }
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "PostgreSQL could not be looked at, and is looked at again: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Cannot check the state of PostgreSQL, retrying: {Reason}")]
     private static partial void LogFailedLook(ILogger logger, string reason);
 
     /// <summary>Says whether an action runs. The data directory is not inspected again until the action has ended.</summary>

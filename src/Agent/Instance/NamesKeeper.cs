@@ -40,19 +40,19 @@ public sealed partial class NamesKeeper(LocalInstance instance, Action<NamesSet>
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {
-                result = new(error.Message, default);
+                result = new(ErrorText.Of(error), default);
             }
             if (Volatile.Read(ref current) != mine) return;
             if (result.Failure is { } failure && failure != lastFailure) LogFailed(failure);
             lastFailure = result.Failure;
-            if (lastFailure is null) LogSet(order.Names?.ToString() ?? "the user's own");
+            if (lastFailure is null) LogSet(order.Names?.ToString() ?? "the value from the PostgreSQL configuration");
             report(new(order, result.Failure, result.Position, BootClock.NowMs));
         }, CancellationToken.None);
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "synchronous_standby_names in force: {Names}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "synchronous_standby_names is now: {Names}")]
     private partial void LogSet(string names);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "synchronous_standby_names: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot update synchronous_standby_names: {Reason}")]
     private partial void LogFailed(string reason);
 }

@@ -103,9 +103,9 @@ public sealed partial class OwnerKeeper : IDisposable
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             // Full, read only or failing, which the probe of the disk judges. Without a sign another host is not kept away, and nothing else follows from it.
-            if (told == error.Message) return;
-            told = error.Message;
-            LogNotShown(error.Message);
+            if (told == ErrorText.Of(error)) return;
+            told = ErrorText.Of(error);
+            LogNotShown(ErrorText.Of(error));
         }
     }
 
@@ -121,7 +121,7 @@ public sealed partial class OwnerKeeper : IDisposable
         }
         else if (next.Owner == DirectoryOwner.Watched) LogWatched(next.Problem!);
         else if (next is { TakenFrom: { } from } && before.TakenFrom != from)
-            LogTakenOver(from.Who, from.Released ? "ended with PostgreSQL stopped" : "shows no sign of life any more");
+            LogTakenOver(from.Who, from.Released ? "stopped PostgreSQL and exited" : "no longer writes its heartbeat");
     }
 
     /// <summary>The identity of the machine (machine-id(5)); containers often have none.</summary>
@@ -137,15 +137,16 @@ public sealed partial class OwnerKeeper : IDisposable
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Critical, Message = "Nothing is run here: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "This node will not run PostgreSQL: {Reason}")]
     private partial void LogForeign(string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Reason}")]
     private partial void LogWatched(string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The data directory is taken over from {Who}, which {Why}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Taking over the data directory from {Who}, which {Why}")]
     private partial void LogTakenOver(string who, string why);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Other hosts cannot see that the data directory is in use here: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot write the heartbeat file in the data directory: {Reason}. "
+        + "On shared storage, other hosts cannot detect that the directory is in use")]
     private partial void LogNotShown(string reason);
 }

@@ -48,8 +48,9 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(Limit);
         SlotChanges changes = await CarryOutAsync([new(name, SlotOwner.Unknown, SlotStep.Drop, SlotRule.Operator)], limit.Token);
-        if (changes.Done.IsEmpty) return changes.Problems.FirstOrDefault() ?? $"slot {name} is in use, or gone already";
-        LogDropped(name, "an operator said so");
+        if (changes.Done.IsEmpty) return changes.Problems.FirstOrDefault() ?? $"slot {name} is in use or no longer "
+            + "exists; check with 'patroni-raft slots'";
+        LogDropped(name, "requested by an operator");
         Done?.Invoke(changes.Done[0]);
         return null;
     }
@@ -136,28 +137,31 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     [LoggerMessage(Level = LogLevel.Information, Message = "Created replication slot {Slot} ({Reason})")]
     private partial void LogCreated(string slot, string reason);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Replication slot {Slot} is copied to standbys from now on")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Enabled failover for replication slot {Slot}: PostgreSQL now "
+        + "synchronizes the slot to the standbys")]
     private partial void LogMarked(string slot);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Dropped replication slot {Slot} ({Reason})")]
     private partial void LogDropped(string slot, string reason);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Replication slot {Slot} was made anew ({Reason})")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Re-created replication slot {Slot} ({Reason})")]
     private partial void LogRenewed(string slot, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Replication slot {Slot} was moved to the end of the WAL: nobody used it, "
-        + "and what it kept would have filled the disk; its member may have to be reinitialized")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Advanced the inactive replication slot {Slot} to the end of the "
+        + "WAL, because its retained WAL would have filled the disk. The member that uses the slot may need "
+        + "'patroni-raft reinit'")]
     private partial void LogGivenUp(string slot);
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message = "Logical replication slot {Slot} was dropped: nobody used it, and what it kept would have filled the disk; its consumer has to begin anew")]
+        Message = "Dropped the inactive logical replication slot {Slot}, because its retained WAL would have filled the "
+            + "disk. Resynchronize the slot's consumer")]
     private partial void LogFeedGivenUp(string slot);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Replication slot {Slot} was lost: PostgreSQL removed WAL that its consumer had not "
-        + "fetched (max_slot_wal_keep_size, idle_replication_slot_timeout). The slot is made anew; a member goes on if restore_command finds that WAL in an archive, "
-        + "and has to be reinitialized otherwise")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Replication slot {Slot} was lost: PostgreSQL invalidated it "
+        + "(max_slot_wal_keep_size or idle_replication_slot_timeout). The agent re-creates the slot. If restore_command "
+        + "cannot fetch the missing WAL, run 'patroni-raft reinit' for the slot's member")]
     private partial void LogLost(string slot);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Replication slots: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot maintain the replication slots: {Problem}")]
     private partial void LogProblem(string problem);
 }

@@ -1,7 +1,9 @@
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -43,14 +45,21 @@ internal sealed class StartingStandbyMonitor(LocalInstance instance)
         : null;
 
     /// <summary>The problem of a standby whose upstream refuses the connection.</summary>
-    public static MemberProblem? Refused(string reason) =>
-        reason.Length == 0 ? null : new(ProblemCodes.ReplicationRefused, $"it gets no WAL, because whom it follows turns it away: {reason}");
+    public static MemberProblem? Refused(string reason, NodeName? source = null)
+    {
+        if (reason.Length == 0) return null;
+        string server = RemotePrimary.Is(source) ? "the remote primary" : source?.Value ?? "the upstream";
+        // TLS and DNS errors come from this node's libpq and have no severity.
+        return new(ProblemCodes.ReplicationRefused, reason.StartsWith("FATAL:", StringComparison.Ordinal)
+            ? $"not streaming: {server} rejected the replication connection ({reason})"
+            : $"not streaming: the replication connection to {server} failed ({reason})");
+    }
 
     private static MemberProblem? Describe(StreamProblem problem) => (problem.MissingSegment, problem.SlotProblem) switch
     {
         ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because its upstream has removed WAL segment "
             + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit --force'"),
-        (_, { Length: > 0 } slot) => StreamTracker.OfSlot("its upstream", slot),
+        (_, { Length: > 0 } slot) => StreamTracker.OfSlot("the upstream", slot),
         _ => Refused(problem.Refusal),
     };
 }

@@ -78,7 +78,7 @@ public sealed partial class StrayWatch(NodeConfiguration node, GuardCommand guar
             }
             catch (Exception error) when (PassingFailure.Is(error))
             {
-                LogUnseen(error.Message);
+                LogUnseen(ErrorText.Of(error));
                 isDecided = false;
             }
             if (!starting.IsCompleted) await Task.WhenAny(starting, Task.Delay(Interval));
@@ -109,9 +109,10 @@ public sealed partial class StrayWatch(NodeConfiguration node, GuardCommand guar
     }
 
     [LoggerMessage(Level = LogLevel.Critical,
-        Message = "Fencing PostgreSQL: it runs as a primary of this cluster without a lease, and this node is no part of its Raft group")]
+        Message = "Fencing PostgreSQL to prevent split brain: it runs as a primary without a lease, and this node has "
+            + "not joined the Raft group")]
     private partial void LogStray();
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "PostgreSQL could not be looked at, and is looked at again: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Cannot check the state of PostgreSQL, retrying: {Reason}")]
     private partial void LogUnseen(string reason);
 }

@@ -90,7 +90,7 @@ public sealed class FenceWatch : IDisposable
                 if (armed && lease is { Unbounded: false } held)
                 {
                     long left = held.FenceStartMs - BootClock.NowMs;
-                    if (left <= 0) reason = $"the lease of epoch {held.Epoch} is over";
+                    if (left <= 0) reason = $"the lease of epoch {held.Epoch} expired";
                     else waitMs = (int)Math.Min(left, 60_000);
                 }
                 // One that has begun is carried to its end whatever is renewed meanwhile: it may have stopped what would else stand still for ever.

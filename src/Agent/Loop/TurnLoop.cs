@@ -48,7 +48,7 @@ internal sealed partial class TurnLoop(Mailbox mailbox, long startedMs, ILogger 
             {
                 // A turn decides anew from what it sees: what it did before it failed is not in its way. Without a turn that gets through nothing is renewed,
                 // and the lease ends in time.
-                if (failures++ == 0) LogFailedTurn(error.Message);
+                if (failures++ == 0) LogFailedTurn(ErrorText.Of(error));
                 driver.Interrupted();
                 pause = PassingFailure.Pause(failures);
             }
@@ -64,6 +64,6 @@ internal sealed partial class TurnLoop(Mailbox mailbox, long startedMs, ILogger 
         return Math.Clamp(dueMs - BootClock.NowMs, ShortestPauseMs, LongestPauseMs);
     }
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "A turn of the HA loop failed, and is repeated: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "An iteration of the HA loop failed, retrying: {Reason}")]
     private partial void LogFailedTurn(string reason);
 }

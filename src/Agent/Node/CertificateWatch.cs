@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -71,7 +72,7 @@ public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
         if (told.Length > 0) LogTrouble(told);
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The renewed certificates of {Section} are in use")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Loaded the renewed certificates of {Section}")]
     private partial void LogTaken(string section);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Trouble}")]
@@ -101,9 +102,9 @@ public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
 
         public IEnumerable<string> Troubles(DateTimeOffset now)
         {
-            if (refusal.Length > 0) yield return $"{refusal.TrimEnd('.')}; the former certificates stay in use";
+            if (refusal.Length > 0) yield return $"{refusal.TrimEnd('.')}; the previous certificates stay in use";
             if (term() is { } good && good.Due <= now)
-                yield return $"the certificates of {section} are good until {good.End.UtcDateTime:yyyy-MM-dd HH:mm} UTC: renew them";
+                yield return $"the certificates of {section} are valid only until {TimeText.Utc(good.End)}: renew them";
         }
 
         /// <summary>Of the content: the time of a link says nothing of where it leads.</summary>

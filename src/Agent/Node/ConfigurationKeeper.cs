@@ -130,8 +130,8 @@ internal sealed partial class ConfigurationKeeper
         (string? cached, ConfigurationProblem? problem) = DynamicConfigurationCache.Read(instance.Settings.DataDir);
         if (cached is not null && seen.Server is ServerStopped) cached = WithRemotePrimary(cached, written);
         return (cached is null ? written : DynamicConfiguration.Patch(cached, """{"pause": null}""") ?? cached, problem is null ? null
-            : $"the data bring a dynamic configuration that cannot be used: {problem}; correct it, or remove {DynamicConfigurationCache.FileName} from the "
-                + $"data directory to begin with bootstrap.dcs");
+            : $"the dynamic configuration saved in the data directory is invalid: {problem}; correct "
+                + $"{DynamicConfigurationCache.FileName}, or remove that file to use bootstrap.dcs");
     }
 
     /// <summary>
@@ -154,16 +154,17 @@ internal sealed partial class ConfigurationKeeper
         ServerConfiguration files = instance.Configuration;
         string[] wrong =
         [
-            .. files.LeftOut.Select(static refused => $"the parameter {refused.Name} is left out of postgresql.conf: {refused.Reason}"),
+            .. files.LeftOut.Select(static refused => $"the parameter {refused.Name} was not written to postgresql.conf: "
+                + $"{refused.Reason}"),
             .. new[] { instance.Former }.Where(former => former?.AreWanted(instance.Settings) == true).Select(static former => former!.ToString()),
-            .. files.LeftOutLines.Select(static line => $"left out: {line}"),
-            .. (status?.FileErrors ?? []).Select(static error => $"PostgreSQL does not take {error}"),
+            .. files.LeftOutLines.Select(static line => $"ignored {line}"),
+            .. (status?.FileErrors ?? []).Select(static error => $"PostgreSQL rejects {error}"),
         ];
         string settings = string.Join("; ", wrong.Take(SettingsTold)) + (wrong.Length > SettingsTold ? $"; and {wrong.Length - SettingsTold} more" : "");
         if (settings != settingsTold && settings.Length > 0) LogSettings(string.Join("; ", wrong));
         settingsTold = settings;
-        string hba = files.HbaProblem is { } problem ? $"{problem}; pg_hba.conf is left as it was" : "";
-        string ident = files.IdentProblem is { } map ? $"postgresql.pg_ident: {map}; pg_ident.conf is left as it was" : "";
+        string hba = files.HbaProblem is { } problem ? $"{problem}; pg_hba.conf was not changed" : "";
+        string ident = files.IdentProblem is { } map ? $"postgresql.pg_ident: {map}; pg_ident.conf was not changed" : "";
         string timings = TimingCheck.Trouble(voter.Configuration.Current, voter.Cluster.Current.State) ?? "";
         string[] told = failure.Length > 0 ? [failure, timings, commands.Trouble] : [hba, ident, settings, timings, commands.Trouble];
         return string.Join("; ", told.Where(static text => text.Length > 0));
@@ -199,15 +200,15 @@ internal sealed partial class ConfigurationKeeper
         });
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Settings of PostgreSQL have no effect: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Some PostgreSQL settings have no effect until you correct them: {Reason}")]
     private partial void LogSettings(string reason);
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "The configuration of PostgreSQL is left as it is: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Cannot apply the PostgreSQL configuration: {Reason}")]
     private partial void LogConfiguration(string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Dynamic configuration: {Notice}")]
     private partial void LogConfigurationNotice(string notice);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The copy of the dynamic configuration was not written: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot save the local copy of the dynamic configuration: {Reason}")]
     private partial void LogCache(string reason);
 }

@@ -76,14 +76,14 @@ internal sealed partial class Fencing : IDisposable
             try
             {
                 FenceReport report = await controller.FenceAsync(Limit);
-                reason = report.Proof is null ? $"{report.Left} could not be killed" : "it was fenced";
+                reason = report.Proof is null ? $"{report.Left} could not be killed" : "PostgreSQL was killed by automatic fencing";
                 // A look takes longer than a fence that finds nothing: without this each would make the look before it outdated, and the next one due.
                 if (Arming.EndsWithFence(report.Proof is not null, actions.Running?.Kind)) Arm(false);
             }
             catch (Exception error)
             {
                 // Whatever it was, no thread for it above all: ordered again by the next turn that still sees a reason.
-                reason = $"fencing failed: {error.Message}";
+                reason = $"fencing failed: {ErrorText.Of(error)}";
             }
             ActionResult result = givesUpStart is null
                 ? new(ActionKind.Stop, false, reason, BootClock.NowMs, "")
@@ -149,19 +149,21 @@ internal sealed partial class Fencing : IDisposable
         return report.Proof is not null;
     }
 
-    [LoggerMessage(Level = LogLevel.Critical, Message = "Fencing PostgreSQL: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "Fencing PostgreSQL (killing all its processes): {Reason}")]
     private partial void LogFence(string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The lease is not shortened: the guard does not know of it ({Problem})")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot notify the guard of a shorter lease ({Problem}). The "
+        + "previous expiry time still applies")]
     private partial void LogUnconfirmed(string problem);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The directory of the lease file was lost and has been made anew: {Place}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The directory of the lease file disappeared and was re-created: {Place}")]
     private partial void LogPlaceMadeAnew(string place);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The lease file cannot be written ({Problem}): the guard is told by message, and PostgreSQL goes on; "
-        + "only if agent and guard end together, the next agent has to stop it")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The lease file cannot be written ({Problem}). PostgreSQL keeps "
+        + "running under the guard. If both the agent and the guard exit, the next agent must stop PostgreSQL. Check "
+        + "that file system")]
     private partial void LogLeaseUnwritten(string problem);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The lease file is written again: {File}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "The lease file is writable again: {File}")]
     private partial void LogLeaseWritten(string file);
 }

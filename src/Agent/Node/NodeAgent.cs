@@ -118,7 +118,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            return new(false, pending.Begun ? "restart did not end in time" : $"restart was not begun: {driver.Snapshot.Reason}");
+            return new(false, pending.Begun
+                ? "restart is still in progress; check the result with 'patroni-raft list'"
+                : $"restart was not started: {driver.Snapshot.Reason}");
         }
         finally
         {
@@ -146,7 +148,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         // A request that waits behind another problem must not remove the data hours later.
         if (parts.Requests.Current == NodeRequest.Reinitialize && parts.Actions.Running is null
             && driver.Snapshot is { Rule.Kind: RuleKind.Trouble } blocked && blocked.LastTurnMs - askedMs > CloneAnswerLimit.TotalMilliseconds / 2)
-            parts.Requests.Refuse($"reinitialize was not begun: {blocked.Reason}");
+            parts.Requests.Refuse($"reinitialize was not started: {blocked.Reason}");
         else parts.Requests.AcceptClone();
         return await answer;
     }

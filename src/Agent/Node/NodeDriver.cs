@@ -154,7 +154,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
                 parts.Instance.Controller.RequestFastShutdown();
                 break;
             case EndAgent end:
-                LogEnding(parts.Log, end.IsError ? "refused" : "requested");
+                if (!ended.Task.IsCompleted) LogEnding(parts.Log, end.IsError ? "see the reason above" : "shutdown requested");
                 ended.TrySetResult(end.IsError ? 1 : 0);
                 break;
             case LookAtRemote:
@@ -224,6 +224,6 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
             parts.Configuration.TakeAgain();
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The agent ends ({Why})")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "The agent is exiting ({Why})")]
     private static partial void LogEnding(ILogger logger, string why);
 }

@@ -18,7 +18,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
 {
     /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
     private const int ReadingLimitMs = 20;
-    private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows until that is fixed: see PostgreSQL's log";
+    private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows "
+        + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
 
@@ -155,7 +156,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.CommandStalled, parts.Executor.Stalled),
         new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
         new(ProblemCodes.Address, parts.Addresses.Problem),
-        StartingStandbyMonitor.Refused(seen.TurnedAway),
+        StartingStandbyMonitor.Refused(seen.TurnedAway, (seen.Server as StandbyServer)?.Upstream),
         starting.Look(seen, BootClock.NowMs),
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),

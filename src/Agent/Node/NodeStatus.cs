@@ -18,6 +18,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private const long DoubtToldMs = 60_000;
     private long groupSeenMs = BootClock.NowMs;
     private NodeRule? lastRule;
+    private LogLevel? loggedLevel;
     private string lastRefusal = "";
     private string? lastStall;
     private PostgresRole lastRole;
@@ -53,9 +54,11 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         string refusal = (view.Server as ServerRefusing)?.Reason ?? "";
         if (refusal != lastRefusal && refusal.Length > 0) LogTrouble(refusal);
         lastRefusal = refusal;
-        if (decision.Rule == lastRule) return;
-        (lastRule, RuleSinceMs) = (decision.Rule, view.NowMs);
-        LogDecision(decision.Reason, decision.Rule);
+        if (decision.Rule != lastRule) (lastRule, RuleSinceMs, loggedLevel) = (decision.Rule, view.NowMs, null);
+        LogLevel level = LogPolicy.OfDecision(decision.Rule, view.NowMs - RuleSinceMs);
+        if (level == loggedLevel) return;
+        loggedLevel = level;
+        LogDecision(level, decision.Reason, decision.Rule);
     }
 
     /// <summary>Makes the snapshot, after what was decided is done or begun.</summary>
@@ -105,7 +108,8 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         };
         if (stall is not null && stall != lastStall) LogTrouble(stall);
         lastStall = stall;
-        if (view.Report.Role != lastRole)
+        // The temporary server of a bootstrap has no role in the cluster.
+        if (view.Report.Role != lastRole && view.RunningAction != ActionKind.Initialize)
         {
             LogRole(view.Report.Role);
             lastRole = view.Report.Role;
@@ -119,18 +123,18 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
 
     [LoggerMessage(Level = LogLevel.Warning,
         Message =
-            "The wall clock ran ahead: it was set, or this machine stood still with its clocks. The lease is proven anew; without a quorum PostgreSQL is "
-                + "stopped early")]
+            "The system clock jumped forward: the time was changed, or this machine was suspended. The agent must renew "
+                + "its lease now, and stops PostgreSQL early if there is no quorum")]
     private partial void LogDoubt();
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Reason}")]
     private partial void LogTrouble(string reason);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Reason} [{Rule}]")]
-    private partial void LogDecision(string reason, string rule);
+    [LoggerMessage(Message = "{Reason} [{Rule}]")]
+    private partial void LogDecision(LogLevel level, string reason, string rule);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "synchronous_commit is off or local for {Who}: these commits wait for no standby, and may be lost "
-        + "with the primary whatever synchronous_mode says")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "synchronous_commit is off or local for {Who}. These commits do "
+        + "not wait for a standby, so a failover can lose them despite synchronous_mode")]
     private partial void LogNotWaiting(string who);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL's role is now {Role}")]

@@ -45,7 +45,7 @@ internal sealed class OperatorRequests
 
     /// <summary>Why the requested clone was given up; empty when none was given up recently.</summary>
     public string CloneProblem => Interlocked.Read(ref cloneGivenUpMs) is > 0 and var atMs && BootClock.NowMs - atMs < CloneProblemMs
-        ? $"reinitialize failed, and the old data was kept: {cloneFailure}; run reinit again when that is fixed"
+        ? $"reinitialize failed, and the old data was kept: {cloneFailure}; fix the cause and run reinit again"
         : "";
 
     /// <summary>Notes that the agent is to end.</summary>
@@ -157,7 +157,7 @@ internal sealed class OperatorRequests
                 pending.Answer(pending.Former is { } former ? new(false, former) : new(true, "restarted successfully"));
                 break;
             case PostgresState.Running when pending.AsPrimary && published.State.Leader != published.Self:
-                pending.Answer(new(false, "restart failed: leadership was lost meanwhile"));
+                pending.Answer(new(false, "restart failed: this node lost the leader role during the restart"));
                 break;
             case PostgresState.Running when published.Refusal.Length > 0:
                 pending.Answer(new(false, $"PostgreSQL was restarted: {published.Refusal}"));
@@ -166,7 +166,7 @@ internal sealed class OperatorRequests
                 // The promotion is not recorded yet, or PostgreSQL does not answer yet: the next turn tells.
                 break;
             default:
-                pending.Answer(new(false, "restart failed: PostgreSQL does not run"));
+                pending.Answer(new(false, "restart failed: PostgreSQL is not running; see the PostgreSQL log"));
                 break;
         }
     }

@@ -38,7 +38,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
 
     private async Task<RemoteAnswer> FindRemoteAsync() => voter.Cluster.Current.State.Settings.Remote is { Host.Length: > 0 } wanted
         ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
-        : new(null, "no host is followed");
+        : new(null, "standby_cluster.host is not set");
 
     /// <summary>
     /// Who sends after a break may be another primary over there, on a timeline of the same number that is not the one here. PostgreSQL would go on with it.
@@ -106,6 +106,6 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
         (remote, remoteProblem) = (seen ?? twin, problem ?? "");
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The remote primary does not say where it is: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot read the WAL position of the remote primary: {Problem}")]
     private partial void LogRemote(string problem);
 }

@@ -90,10 +90,10 @@ public abstract partial class VoterAgent
     /// <summary>Reads certificates and configuration files again; with any problem the configuration in force stays.</summary>
     private protected OperationResult ReloadFiles(Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>>? check = null)
     {
-        if (Voter.Raft.ReloadCertificates() is { } unusable) return new(false, $"the configuration is left as it is: {unusable}");
+        if (Voter.Raft.ReloadCertificates() is { } unusable) return new(false, $"the configuration was not reloaded: {unusable}");
         ConfigurationResult read = Voter.Configuration.Reload(check);
         return read.Configuration is null
-            ? new(false, $"the configuration is left as it is: {string.Join("; ", read.Problems)}")
+            ? new(false, $"the configuration was not reloaded: {string.Join("; ", read.Problems)}")
             : new(true, "reload scheduled");
     }
 
@@ -108,7 +108,7 @@ public abstract partial class VoterAgent
         Task first = await Task.WhenAny([ended, Voter.Raft.Stopped, turning, .. needed]), work = Task.WhenAll([catchingUp, turning, .. needed]);
         isEnding = true;
         if (first == ended) return (await ended, work);
-        LogBroken(first.Exception?.InnerException?.Message ?? "the HA loop or the observation of PostgreSQL ended");
+        LogBroken(first.Exception is { } error ? ErrorText.Of(error) : "the HA loop or the monitoring of PostgreSQL stopped unexpectedly");
         return (null, work);
     }
 
@@ -154,10 +154,10 @@ public abstract partial class VoterAgent
     }
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message = "The HA loop of this node stands still, which would hold up every failover: {Voter} is to lead the Raft group. "
-            + "Look for a disk that hangs here, and for errors above")]
+        Message = "The HA loop of this node hangs, which would delay a failover. Transferring Raft leadership to "
+            + "{Voter}. Check this node for a hung disk and this log for earlier errors")]
     private partial void LogIdleLeader(string voter);
 
-    [LoggerMessage(Level = LogLevel.Critical, Message = "The agent cannot go on: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "The agent is exiting after a fatal error: {Reason}")]
     private protected partial void LogBroken(string reason);
 }

@@ -55,7 +55,7 @@ public sealed class WitnessAgent : VoterAgent, INode, IAsyncDisposable
 
     /// <inheritdoc/>
     public Task<RemoteAnswer> AskRemoteAsync(CancellationToken cancellation) =>
-        Task.FromResult(new RemoteAnswer(null, "a witness has no login at other clusters"));
+        Task.FromResult(new RemoteAnswer(null, "a witness cannot connect to the remote primary; send the request to another member"));
 
     /// <inheritdoc/>
     public Task<OperationResult> DropSlotAsync(string name, CancellationToken cancellation) => NoPostgres();
@@ -71,7 +71,8 @@ public sealed class WitnessAgent : VoterAgent, INode, IAsyncDisposable
         if (!ParameterCheck.IsNeeded(configJson, before)) return Task.FromResult<string?>(null);
         string[] others = [.. before.Peers.Values.Where(static peer => peer.Kind == PeerKind.Data).Select(static peer => $"{peer.Name} ({peer.ApiUrl})")];
         return Task.FromResult<string?>(
-            $"a witness has no PostgreSQL to check the parameters with: send this change to {string.Join(" or ", others)}; the configuration is left as it is");
+            "a witness has no PostgreSQL to check the parameters with: send this change to "
+                + $"{string.Join(" or ", others)}; the configuration was not changed");
     }
 
     /// <inheritdoc/>

@@ -117,6 +117,6 @@ internal sealed partial class WitnessDriver : IDriver
         Log = voter.Backlog(),
     };
 
-    [LoggerMessage(Level = LogLevel.Critical, Message = "The witness ends: {Reason} [{Rule}]")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "The witness is exiting: {Reason} [{Rule}]")]
     private partial void LogEnding(string reason, string rule);
 }

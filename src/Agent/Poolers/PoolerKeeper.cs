@@ -39,7 +39,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             // Whatever it ends in is told: what nobody hears of would be waited for for ever.
             ActionOutcome outcome = await ActionOutcome.OfAsync(() => PrepareAsync(settings, requestIndex));
             if (outcome.Failure is { } failure)
-                Change(known => known with { PreparedFor = requestIndex, Ready = [], Problem = $"the poolers cannot be asked: {failure}" });
+                Change(known => known with { PreparedFor = requestIndex, Ready = [], Problem = $"cannot query the poolers: {failure}" });
         }, ending);
     }
 
@@ -106,8 +106,9 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             {
                 PgBouncerOutcome.Done => "",
                 PgBouncerOutcome.Unfinished =>
-                    $"clients of the pooler {host} did not end their transactions within {settings.PauseTimeout.TotalSeconds:0.###} s (pooler.pause_timeout)",
-                _ => $"the pooler {host} does not hold its clients back: {answer.Text}",
+                    $"clients of the pooler {host} did not finish their transactions within "
+                        + $"{settings.PauseTimeout.TotalSeconds:0.###} s (pooler.pause_timeout)",
+                _ => $"cannot pause the pooler {host}: {answer.Text}",
             };
         }));
         string problem = string.Join("; ", problems.Where(static one => one.Length > 0));
@@ -170,7 +171,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
                 // Nobody is served there whom a switchover could disturb, or nobody can help them.
                 return new(new(host.ToString(), PoolerState.Unreachable, answer.Text), []);
             default:
-                return new(new(host.ToString(), PoolerState.Refused, $"the pooler {host} takes no orders of {settings.User.Username}: {answer.Text}"), []);
+                return new(new(host.ToString(), PoolerState.Refused, $"the pooler {host} rejects admin commands from user "
+                    + $"{settings.User.Username}: {answer.Text}"), []);
         }
     }
 
@@ -193,7 +195,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         }
         catch (Exception error)
         {
-            return new(PgBouncerOutcome.Unfinished, error.Message);
+            return new(PgBouncerOutcome.Unfinished, ErrorText.Of(error));
         }
     }
 
@@ -207,13 +209,13 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     private sealed record PoolerSight(PoolerCheck Check, ImmutableArray<PostgresAddress> Routes);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The pooler {Pooler} is passed over in the switchover: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The switchover continues without pausing the pooler {Pooler}: {Reason}")]
     private partial void LogAbsent(string pooler, string reason);
 
     [LoggerMessage(Level = LogLevel.Error,
         Message =
-            "Clients may be held back in the pooler {Pooler}, which does not let them go on ({Reason}); it is told again, and an operator can do it by "
-                + "RESUME in its console, or by SIGUSR2 to it")]
+            "Cannot resume the pooler {Pooler} ({Reason}), so its clients may still be waiting. The agent keeps trying. "
+                + "To resume manually, run RESUME in the PgBouncer console or send SIGUSR2 to PgBouncer")]
     private partial void LogHeld(string pooler, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint before the switchover failed: {Reason}")]

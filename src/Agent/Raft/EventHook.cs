@@ -121,6 +121,6 @@ public sealed partial class EventHook : IAsyncDisposable
     [LoggerMessage(Level = LogLevel.Warning, Message = "on_event ({Command}) failed for event {Id}: {Reason}")]
     private partial void LogFailed(string command, long id, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "on_event was not told events {First} to {Last}: they are no longer kept")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "on_event missed events {First} to {Last}: they are no longer in the event log")]
     private partial void LogMissed(long first, long last);
 }

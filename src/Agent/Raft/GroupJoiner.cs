@@ -94,22 +94,23 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
             return answer.StatusCode switch
             {
                 HttpStatusCode.OK => new(AnswerKind.Added, text),
-                HttpStatusCode.PreconditionFailed => new(AnswerKind.Refused, $"{url} does not add this node: {text}"),
+                HttpStatusCode.PreconditionFailed => new(AnswerKind.Refused, $"{url} refused to add this node: {text}"),
                 HttpStatusCode.Conflict => new(AnswerKind.Elsewhere, text, leader),
                 HttpStatusCode.Unauthorized =>
                     new(AnswerKind.Stranger,
-                        $"{url} does not know this node as one of its cluster ({text}): raft.password and scope must be the same on all nodes"),
+                        $"{url} could not authenticate this node ({text}): raft.password and scope must be the same on all nodes"),
                 HttpStatusCode.MethodNotAllowed =>
                     new(
                         AnswerKind.Later,
-                        $"{url} runs an earlier version: upgrade it, or run `patroni-raft raft add {RaftAddress.Format(raft.SelfEndPoint)}` there"),
+                        $"{url} runs an older version: upgrade that node, or run `patroni-raft raft add "
+                            + $"{RaftAddress.Format(raft.SelfEndPoint)}` on it"),
                 _ => new(AnswerKind.Later, text),
             };
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested
             && error is HttpRequestException or SocketException or OperationCanceledException or IOException)
         {
-            return new(AnswerKind.Silent, $"{url} does not answer: {(error is OperationCanceledException ? "no answer in time" : error.Message)}");
+            return new(AnswerKind.Silent, $"cannot reach {url}: {ErrorText.Of(error)}");
         }
     }
 
@@ -143,7 +144,7 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
         return buffer.ToArray();
     }
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "This node waits to be added to the Raft group: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Waiting to be added to the Raft group: {Reason}")]
     private partial void LogWaiting(string reason);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "This node was added to the Raft group")]

@@ -55,15 +55,17 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         }
         catch (NoLeaderException error)
         {
-            throw new ClusterUnavailableException("The Raft group has no leader that this node can reach: nothing was changed.", error);
+            throw new ClusterUnavailableException("This node cannot reach a Raft leader, so nothing was changed. Check "
+                + "that a majority of the agents are running and reachable.", error);
         }
         catch (ProposalOutcomeUnknownException error)
         {
-            throw new ClusterUnavailableException("The Raft group did not answer in time: the change may still take effect.", error);
+            throw new ClusterUnavailableException("The Raft group did not respond in time: the change may still take "
+                + "effect. Check the result before you retry.", error);
         }
         catch (RaftStoppedException error)
         {
-            throw new ClusterUnavailableException($"This node's Raft log has stopped: {error.Message}", error);
+            throw new ClusterUnavailableException($"This node's Raft log has stopped: {ErrorText.Of(error)}", error);
         }
     }
 
@@ -86,7 +88,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         {
             Outcome outcome = await ProposeAsync(id, command, null, timeout, CancellationToken.None);
             pause = Note(command, outcome);
-            if (!outcome.IsAccepted) LogRejected(command.GetType().Name, outcome.Code, outcome.Reason);
+            if (!outcome.IsAccepted) LogRejected(LevelOf(command, outcome), command.GetType().Name, outcome.Code, outcome.Reason);
         }
         catch (ClusterUnavailableException error)
         {
@@ -95,7 +97,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         catch (Exception error)
         {
             // One that counted as under way for ever would never be proposed again, a renewal of the lease among them.
-            string reason = $"{error.GetType().Name}: {error.Message}";
+            string reason = $"internal error, please report it: {error.GetType().Name}: {ErrorText.Of(error)}";
             pause = Refused(command, reason);
             LogUnavailable(command.GetType().Name, reason);
         }
@@ -103,6 +105,11 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         if (pause > TimeSpan.Zero) await Task.Delay(pause);
         ImmutableInterlocked.Update(ref underWay, static (known, ended) => known.Remove(ended), command);
         whenDone();
+    }
+
+    private LogLevel LevelOf(Command command, Outcome outcome)
+    {
+        lock (refusalsLock) return LogPolicy.OfRejection(outcome.Code, refusals.Refused.GetValueOrDefault(command).Times);
     }
 
     private TimeSpan Note(Command command, Outcome outcome)
@@ -121,9 +128,10 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "{Command} was refused ({Code}): {Reason}")]
-    private partial void LogRejected(string command, OutcomeCode code, string reason);
+    [LoggerMessage(Message = "The cluster did not apply this agent's {Command} request "
+        + "({Code}): {Reason}")]
+    private partial void LogRejected(LogLevel level, string command, OutcomeCode code, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "{Command} could not be proposed: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Could not confirm this agent's {Command} request in the Raft log: {Reason}")]
     private partial void LogUnavailable(string command, string reason);
 }

@@ -52,7 +52,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         }
         catch (Exception error) when (error is NoLeaderException or ProposalOutcomeUnknownException or TimeoutException or RaftStoppedException)
         {
-            throw new ClusterUnavailableException("The Raft group has no quorum that this node can reach.", error);
+            throw new ClusterUnavailableException("The Raft group has no quorum that this node can reach. Check that a "
+                + "majority of the agents are running and reachable.", error);
         }
     }
 
@@ -62,9 +63,10 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         if (!RaftAddress.TryParse(address, out EndPoint? endpoint)) return new(false, $"\"{address}\" is not a Raft address; expected host:port.");
         MembershipChange change = await raft.AddMemberAsync(endpoint, cancellation);
         if (change.Status == MembershipChangeStatus.AlreadyMember && await HasLogAsync(endpoint, cancellation))
-            return new(true, $"{address} is a member of the Raft group already");
+            return new(true, $"{address} is already a member of the Raft group");
         // Of two voters both are needed for everything.
-        string odd = raft.Members.Length == 2 ? "; with two voters the cluster stops when either is away: add a third, or a witness" : "";
+        string odd = raft.Members.Length == 2 ? "; with two voters, the loss of either one means the loss of the quorum: "
+            + "add a third node or a witness" : "";
         return new(change.Succeeded, Explain(change, $"{address} is a member of the Raft group now{odd}"));
     }
 
@@ -91,7 +93,7 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     /// <returns>The answer; null when another node leads the group.</returns>
     public async Task<Admission?> AdmitAsync(string scope, Applicant applicant, CancellationToken cancellation)
     {
-        if (!raft.IsLeader) return raft.LeaderEndPoint is null ? Later("the Raft group has no leader now") : null;
+        if (!raft.IsLeader) return raft.LeaderEndPoint is null ? Later("there is no Raft leader at the moment") : null;
         // Between the decision and the change no other node may be let in.
         if (!await admitting.WaitAsync(0, cancellation)) return Later("another node is being added; one node is added at a time");
         try
@@ -144,7 +146,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     public async Task<OperationResult> RemoveAsync(string nameOrAddress, bool isStopped, CancellationToken cancellation)
     {
         ClusterState state = cluster.Current.State;
-        if (Find(state, nameOrAddress) is not { } endpoint) return new(false, $"{nameOrAddress} is neither a registered name nor a Raft address.");
+        if (Find(state, nameOrAddress) is not { } endpoint) return new(false, $"{nameOrAddress} is neither a member name "
+            + "nor a Raft address (host:port). Run `patroni-raft raft status` to list the members.");
         string text = RaftAddress.Format(endpoint);
         Peer? peer = state.Peers.Values.FirstOrDefault(p => p.RaftAddress == text);
         // Programs of earlier levels cannot read it, and do not ask for it.
@@ -164,11 +167,13 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     public async Task<OperationResult> TransferAsync(string nameOrAddress, CancellationToken cancellation)
     {
         if (Find(cluster.Current.State, nameOrAddress) is not { } endpoint)
-            return new(false, $"{nameOrAddress} is neither a registered name nor a Raft address.");
+            return new(false, $"{nameOrAddress} is neither a member name nor a Raft address (host:port). Run "
+                + "`patroni-raft raft status` to list the members.");
         bool moved = await raft.TransferAsync(endpoint, Patience, cancellation);
         return moved
-            ? new(true, $"{nameOrAddress} leads the Raft group now")
-            : new(false, $"{nameOrAddress} did not become leader of the Raft group within {Patience.TotalSeconds:0} s");
+            ? new(true, $"{nameOrAddress} is now the Raft leader")
+            : new(false, $"{nameOrAddress} did not become the Raft leader within {Patience.TotalSeconds:0} s; check that "
+                + "node with `patroni-raft raft status`");
     }
 
     private static EndPoint? Find(ClusterState state, string nameOrAddress)
@@ -183,6 +188,6 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         if (change.Status != MembershipChangeStatus.NotLeader || raft.LeaderEndPoint is not { } leader) return change.Reason;
         string address = RaftAddress.Format(leader);
         Peer? peer = cluster.Current.State.Peers.Values.FirstOrDefault(p => p.RaftAddress == address);
-        return peer is null ? change.Reason : $"{change.Reason} Ask {peer.Name} at {peer.ApiUrl}.";
+        return peer is null ? change.Reason : $"{change.Reason} The Raft leader is {peer.Name} at {peer.ApiUrl}.";
     }
 }

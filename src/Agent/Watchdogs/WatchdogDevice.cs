@@ -85,7 +85,7 @@ internal sealed unsafe partial class WatchdogDevice : IDisposable
     {
         byte* bytes = stackalloc byte[64];
         int length = System.Text.Encoding.ASCII.GetBytes(text, new Span<byte>(bytes, 64));
-        return write(fd, bytes, (nuint)length) == length ? null : $"{path} cannot be written to: {Problem()}";
+        return write(fd, bytes, (nuint)length) == length ? null : $"cannot write to {path}: {Problem()}";
     }
 
     private static string Problem() => Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError());

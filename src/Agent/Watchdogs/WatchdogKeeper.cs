@@ -29,7 +29,7 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
         if (wanted.Mode != WatchdogMode.Required) return null;
         if (WatchdogRules.WhyUnusable(dynamic, wanted.SafetyMarginSeconds) is { } timing) return timing;
         if (device is not null) return null;
-        if (!WatchdogDevice.IsUsable(wanted.Device)) return $"{wanted.Device} cannot be written to";
+        if (!WatchdogDevice.IsUsable(wanted.Device)) return $"{wanted.Device} is missing or not writable";
         return Refusal(dynamic, nowMs);
     }
 
@@ -126,14 +126,16 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
 
     [LoggerMessage(Level = LogLevel.Information, Message = "The watchdog {Device} is active with a timeout of {Seconds} s")]
     private partial void LogActive(string device, int seconds);
-    [LoggerMessage(Level = LogLevel.Information, Message = "The watchdog is stopped")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "The watchdog is disabled")]
     private partial void LogStopped();
-    [LoggerMessage(Level = LogLevel.Warning, Message = "This watchdog cannot be stopped: the machine is reset when the agent no longer keeps it alive")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "This watchdog cannot be disabled: it resets the machine when the "
+        + "agent stops sending keepalives")]
     private partial void LogCannotStop();
-    [LoggerMessage(Level = LogLevel.Error, Message = "A watchdog is required and not usable: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "watchdog.mode is required, but the watchdog is not usable: "
+        + "{Problem}. This node cannot become the primary until you fix the device or change watchdog.mode")]
     private partial void LogRequired(string problem);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Going on without a watchdog: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Continuing without the optional watchdog: {Problem}")]
     private partial void LogWithout(string problem);
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The watchdog could not be stopped: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot disable the watchdog, so it may reset this machine: {Problem}")]
     private partial void LogProblem(string problem);
 }

@@ -68,7 +68,7 @@ public static class HostNetwork
     {
         using var host = new HostAddresses();
         return host.Find(name) is not null ? null
-            : $"there is no interface '{name}' on this host; there are "
+            : $"there is no interface '{name}' on this host; available interfaces: "
                 + $"{string.Join(", ", NetworkInterface.GetAllNetworkInterfaces().Select(static one => one.Name).Order(StringComparer.Ordinal))}";
     }
 

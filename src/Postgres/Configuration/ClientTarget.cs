@@ -34,7 +34,7 @@ public sealed record ClientTarget(PostgresAddress Address, Credentials User, str
 
         string portText = Of("port", "PGPORT") ?? "5432";
         if (!int.TryParse(portText, NumberStyles.None, CultureInfo.InvariantCulture, out int port) || port is 0 or > 65535)
-            return (null, $"'{portText}' is no port");
+            return (null, $"'{portText}' is not a valid port; use a number from 1 to 65535");
         string user = Of("user", "PGUSER") ?? operatingSystemUser;
         string host = Of("hostaddr", "PGHOSTADDR") ?? Of("host", "PGHOST") ?? DefaultHost(port);
         if (host.Contains(',')) return (null, "the connection string must name one server");

@@ -26,7 +26,7 @@ public sealed record StartObstacle(string Name, string? Value, string? File = nu
 
     /// <inheritdoc/>
     public override string ToString() => IsWholeFile ? Name
-        : (Value is null ? $"the default of {Name}" : $"{Name} = '{Value}'") + (File is null ? "" : $" of {Path.GetFileName(File)}");
+        : (Value is null ? $"the default of {Name}" : $"{Name} = '{Value}'") + (File is null ? "" : $" in {Path.GetFileName(File)}");
 }
 
 /// <summary>
@@ -76,5 +76,5 @@ public sealed record FormerStart(ImmutableArray<StartObstacle> Obstacles, string
 
     /// <inheritdoc/>
     public override string ToString() =>
-        $"PostgreSQL did not start with {string.Join(", ", Obstacles)}, and runs with what it had before: {Failure}";
+        $"PostgreSQL did not start with {string.Join(", ", Obstacles)}, and runs with the previous settings instead: {Failure}";
 }

@@ -19,9 +19,10 @@ public static class HbaLockout
         if (settings.PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")) return null;
         HbaRules rules = HbaRules.Parse(settings.PgHba, majorVersion);
         if (rules.TokenLine is { } line && LacksValidator(settings))
-            return $"postgresql.pg_hba would lock the agent out of PostgreSQL: it cannot read the line '{line}' while oauth_validator_libraries is empty";
+            return $"postgresql.pg_hba would lock the agent out of PostgreSQL: the line '{line}' is invalid while "
+                + "oauth_validator_libraries is empty";
         if (rules.WhyRefused(LoginOf(settings)) is not { } reason) return null;
-        string tls = rules.Problem is null && SpeaksTls(settings) == false ? " (a line of type hostssl is for nobody while ssl is off)" : "";
+        string tls = rules.Problem is null && SpeaksTls(settings) == false ? " (hostssl lines never match while ssl is off)" : "";
         return $"postgresql.pg_hba would lock the agent out of PostgreSQL: {reason}{tls}";
     }
 
@@ -53,7 +54,7 @@ public static class HbaLockout
         if (settings.PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")) return null;
         HbaRules rules = HbaRules.Parse(settings.PgHba);
         return rules.Problem is null && !rules.MayReplicate(settings.Replication.Username, SpeaksTls(settings) != false)
-            ? $"postgresql.pg_hba would lock the replicas out: no line of type host, for the database 'replication', is for user "
+            ? "postgresql.pg_hba would lock the replicas out: add a host line for the database 'replication' and user "
                 + $"\"{settings.Replication.Username}\""
             : null;
     }
@@ -70,7 +71,8 @@ public static class HbaLockout
         string user = (majorVersion >= FeedSlots.CopyingMajor ? settings.Replication : settings.RewindCredentials).Username;
         HbaRules rules = HbaRules.Parse(settings.PgHba);
         return rules.Problem is null && !rules.MayConnect(user, settings.Database, SpeaksTls(settings) != false)
-            ? $"postgresql.pg_hba keeps standbys from copying logical slots: no line of type host lets user \"{user}\" into database \"{settings.Database}\""
+            ? $"postgresql.pg_hba keeps standbys from copying logical slots: add a host line for user \"{user}\" and "
+                + $"database \"{settings.Database}\""
             : null;
     }
 

@@ -37,7 +37,7 @@ internal static class HbaOptions
         HashSet<string> given = new(StringComparer.Ordinal);
         foreach (string option in options)
         {
-            if (option.Split('=', 2) is not [var name, var value]) return $"'{option}' is not name=value";
+            if (option.Split('=', 2) is not [var name, var value]) return $"'{option}' must have the form name=value";
             given.Add(name);
             if (name == "clientcert" || (name == "clientname" && majorVersion is 0 or >= 14))
             {
@@ -46,7 +46,7 @@ internal static class HbaOptions
             }
             else if (!MethodsOf.TryGetValue(name, out string[]? methods))
             {
-                return $"'{name}' is no option";
+                return $"'{name}' is not a valid option";
             }
             else if (!methods.Contains(method))
             {
@@ -57,7 +57,7 @@ internal static class HbaOptions
         return method != "ldap" ? null
             : !given.Overlaps(["ldapurl", "ldapbasedn", "ldapprefix", "ldapsuffix"]) ? "'ldap' needs 'ldapbasedn', 'ldapprefix' or 'ldapsuffix'"
             : given.Overlaps(["ldapprefix", "ldapsuffix"]) && given.FirstOrDefault(SearchOnly.Contains) is { } other
-                ? $"'{other}' does not go together with 'ldapprefix' and 'ldapsuffix'"
+                ? $"'{other}' cannot be combined with 'ldapprefix' or 'ldapsuffix'"
             : null;
     }
 
@@ -67,6 +67,6 @@ internal static class HbaOptions
             : value == "verify-full" || (value == "verify-ca" && method != "cert")
                 // Version 14 removed the older words.
                 || (majorVersion < 14 && value is "0" or "1" or "no-verify" or "verify-ca");
-        return isTaken ? null : $"'{name}' has no value '{value}'{(method == "cert" ? " with 'cert'" : "")}";
+        return isTaken ? null : $"'{name}' cannot be '{value}'{(method == "cert" ? " with 'cert'" : "")}";
     }
 }

@@ -50,7 +50,7 @@ public sealed class HbaRules
             if (line is null) return new([], $"PostgreSQL cannot read the line '{whole}': {wrong}");
             lines.Add(line);
         }
-        return new(lines.ToImmutable(), lines.Count == 0 ? "it has no line" : null);
+        return new(lines.ToImmutable(), lines.Count == 0 ? "the list of rules is empty" : null);
     }
 
     /// <summary>The lines that hold anything, with their fields.</summary>
@@ -82,7 +82,7 @@ public sealed class HbaRules
             if (line.Method != "reject") return null;
             if (match == Match.Yes) return $"the line '{line.Text}' rejects {login}";
         }
-        return $"no line is for {login}";
+        return $"no line matches {login}";
     }
 
     /// <summary>The method by which a login is surely judged; null where no line is for it, or only PostgreSQL knows which one.</summary>
@@ -152,24 +152,24 @@ public sealed class HbaRules
         string type = fields[0][0].Text;
         // What is included may say anything.
         if (type is "include" or "include_if_exists" or "include_dir")
-            return majorVersion is > 0 and < 16 ? (null, $"'{type}' came with version 16") : (new(text, type, [], [], null, "include"), null);
+            return majorVersion is > 0 and < 16 ? (null, $"'{type}' requires PostgreSQL 16 or later") : (new(text, type, [], [], null, "include"), null);
         // PostgreSQL expands @file in every field, not only in the lists of databases and users.
         if (fields.Where(static (_, index) => index is not (1 or 2)).Any(static field => field.Any(static token => token.Begins('@'))))
             return (new(text, type, [], [], null, "include"), null);
-        if (!Types.Contains(type)) return (null, $"'{type}' is no connection type");
+        if (!Types.Contains(type)) return (null, $"'{type}' is not a valid connection type");
         int next = 3;
         HbaAddress? address = null;
         if (type != "local")
         {
-            if (fields.Count < 4) return (null, "it ends before the address");
+            if (fields.Count < 4) return (null, "the address is missing");
             (address, string? wrong) = HbaAddress.Parse(fields[3][0], fields.Count > 4 ? fields[4][0].Text : null);
             if (address is null) return (null, wrong);
             next = address.HasMaskField ? 5 : 4;
         }
-        if (fields.Count <= next) return (null, "it ends before the authentication method");
+        if (fields.Count <= next) return (null, "the authentication method is missing");
         string method = fields[next][0].Text;
-        if (!Methods.Contains(method)) return (null, $"'{method}' is no authentication method");
-        if (method == "oauth" && majorVersion is > 0 and < 18) return (null, "'oauth' came with version 18");
+        if (!Methods.Contains(method)) return (null, $"'{method}' is not a valid authentication method");
+        if (method == "oauth" && majorVersion is > 0 and < 18) return (null, "'oauth' requires PostgreSQL 18 or later");
         if (method == "peer" && type != "local") return (null, "'peer' works only with 'local'");
         if (method == "cert" && type != "hostssl") return (null, "'cert' works only with 'hostssl'");
         if (method == "gss" && type == "local") return (null, "'gss' does not work with 'local'");
@@ -250,7 +250,8 @@ public sealed class HbaRules
             // A zone is of this machine; what looks like no number is a name.
             if (parts[0].Contains('%')) return (new(null, [], false, parts.Length == 1 && IPAddress.TryParse(following, out _)), null);
             if (parts[0].StartsWith('[') || !IPAddress.TryParse(parts[0], out IPAddress? network))
-                return parts.Length == 1 ? (new(null, [], false, false), null) : (null, $"'{token.Text}' is a host name with a mask");
+                return parts.Length == 1 ? (new(null, [], false, false), null) : (null,
+                    $"'{token.Text}' is a host name, which cannot have a mask");
             int length = network.GetAddressBytes().Length;
             if (parts.Length > 1)
                 return parts.Length == 2 && int.TryParse(parts[1], out int count) && count >= 0 && count <= length * 8

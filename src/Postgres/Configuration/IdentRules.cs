@@ -14,8 +14,8 @@ internal static class IdentRules
         foreach ((string text, List<ImmutableArray<HbaRules.Token>> fields) in HbaRules.Split(lines))
         {
             string? wrong = fields[0][0].Text is "include" or "include_if_exists" or "include_dir" ? null
-                : fields.Count < 3 ? "it needs a map, a system user and a database user"
-                : fields.Take(3).Any(static field => field.Length > 1) ? "it has several names in one field"
+                : fields.Count < 3 ? "a line needs a map name, a system user and a database user"
+                : fields.Take(3).Any(static field => field.Length > 1) ? "a field contains more than one name"
                 : null;
             if (wrong is not null) return $"PostgreSQL cannot read the line '{text}': {wrong}";
         }

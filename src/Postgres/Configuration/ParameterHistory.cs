@@ -49,10 +49,10 @@ internal static class ParameterHistory
     /// <summary>Why a version does not know a name that others know; null for a name that none of them knows.</summary>
     internal static string? Explain(string name, int majorVersion) =>
         name.Equals("checkpoint_segments", StringComparison.OrdinalIgnoreCase) ? "max_wal_size replaced it in version 9.5"
-        : Came.TryGetValue(name, out int from) && majorVersion < from ? $"it came with version {from}"
-        : Went.TryGetValue(name, out int until) && majorVersion >= until ? $"version {until} removed it"
+        : Came.TryGetValue(name, out int from) && majorVersion < from ? $"it was added in PostgreSQL {from}"
+        : Went.TryGetValue(name, out int until) && majorVersion >= until ? $"it was removed in PostgreSQL {until}"
         : CameLater.TryGetValue(name, out int oldest)
-            ? majorVersion < oldest ? $"it came with version {oldest}" : $"a newer release of version {majorVersion} has it"
+            ? majorVersion < oldest ? $"it was added in PostgreSQL {oldest}" : $"it requires a newer minor release of PostgreSQL {majorVersion}"
         : null;
 
     private static FrozenDictionary<string, int> Table(params (int Version, string Names)[] rows) =>

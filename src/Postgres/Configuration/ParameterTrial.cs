@@ -62,7 +62,8 @@ public static class ParameterTrial
     /// <summary>Version 15 archives by the library when there is a command, too. Newer ones archive nothing then (pgarch.c), until the disk is full.</summary>
     internal static RefusedParameter? SecondArchiver(IReadOnlyDictionary<string, string> parameters, int major) =>
         major >= 16 && parameters.GetValueOrDefault(ArchiveLibrary) is { Length: > 0 } && parameters.GetValueOrDefault("archive_command") is { Length: > 0 }
-            ? new("archive_command", $"no WAL would be archived: PostgreSQL {major} takes either this or {ArchiveLibrary}")
+            ? new("archive_command", $"no WAL would be archived: PostgreSQL {major} does not allow both archive_command "
+                + $"and {ArchiveLibrary}")
             : null;
 
     private static async Task<(ImmutableArray<RefusedParameter>? Refused, string? Failure)> JudgeAsync(
@@ -72,7 +73,7 @@ public static class ParameterTrial
         foreach (string name in left.Keys.Where(static name => !ServerConfiguration.ParameterName().IsMatch(name)).ToArray())
         {
             string meant = ServerComplaints.Meant(name, major, await NamesAsync(binary, program, cancellation));
-            Refuse(new(name, $"this is not a name of a parameter{meant}"));
+            Refuse(new(name, $"this is not a valid parameter name{meant}"));
         }
         while (ReservedConnections(left, major) is { } reserved) Refuse(reserved);
         while (true)
@@ -114,7 +115,7 @@ public static class ParameterTrial
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return new(null, "", error.Message);
+            return new(null, "", ErrorText.Of(error));
         }
         try
         {
@@ -122,7 +123,7 @@ public static class ParameterTrial
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return new(null, "", error.Message);
+            return new(null, "", ErrorText.Of(error));
         }
         finally
         {
@@ -190,7 +191,8 @@ public static class ParameterTrial
         if (reserved < all) return null;
         string blamed = parameters.ContainsKey("superuser_reserved_connections") ? "superuser_reserved_connections" : "reserved_connections";
         return parameters.ContainsKey(blamed)
-            ? new(blamed, $"PostgreSQL would not start: of max_connections ({all}) {reserved} would be reserved, which leaves none")
+            ? new(blamed, $"PostgreSQL would not start: max_connections ({all}) must be greater than the number of "
+                + $"reserved connections ({reserved})")
             : null;
 
         int Number(string name, int usual) =>

@@ -22,8 +22,8 @@ internal static partial class PreloadLibraries
     private static readonly Rule[] Rules =
     [
         new("shared_preload_libraries", "PostgreSQL would not start"),
-        new("session_preload_libraries", "nobody could log in"),
-        new("local_preload_libraries", "nobody could log in", "$libdir/plugins"),
+        new("session_preload_libraries", "all logins would fail"),
+        new("local_preload_libraries", "all logins would fail", "$libdir/plugins"),
         new("archive_library", "no WAL would be archived"),
     ];
 
@@ -80,7 +80,8 @@ internal static partial class PreloadLibraries
         string reason = $"{rule.Consequence}: the library {string.Join(", ", missing)} is not installed in {string.Join(", ", directories)}"
             + (near is not null ? $"; did you mean '{near}'?"
                 // ALTER SYSTEM SET ... = 'a, b' asks for one library with a comma in its name.
-                : missing.Any(static name => name.StartsWith('"') && name.Contains(',')) ? "; quotes around the whole list make one name of it"
+                : missing.Any(static name => name.StartsWith('"') && name.Contains(',')) ?
+                    "; remove the quotes around the list, which turn it into a single name"
                 : "");
         return (new(rule.Name, reason), string.Join(", ", names.Except(missing)));
     }

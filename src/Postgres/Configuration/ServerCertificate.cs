@@ -25,7 +25,7 @@ public static class ServerCertificate
                 string file = Path.Combine(settings.DataDir, value);
                 // Whoever makes the data may bring what belongs among them.
                 if (File.Exists(file) || (!hasData && file.StartsWith(settings.DataDir + "/", StringComparison.Ordinal))) continue;
-                return new(parameters.ContainsKey(name) ? name : "ssl", $"PostgreSQL would not start: there is no {file}");
+                return new(parameters.ContainsKey(name) ? name : "ssl", $"PostgreSQL would not start: {file} does not exist");
             }
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

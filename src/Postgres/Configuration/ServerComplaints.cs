@@ -55,9 +55,11 @@ internal static partial class ServerComplaints
         if (Range().Match(text) is { Success: true } range)
         {
             string unit = range.Groups["unit"].Value;
-            return $"{range.Groups["value"].Value}{unit} is out of range, which is from {range.Groups["min"].Value}{unit} to {range.Groups["max"].Value}{unit}";
+            return $"{range.Groups["value"].Value}{unit} is outside the valid range of {range.Groups["min"].Value}{unit} "
+                + $"to {range.Groups["max"].Value}{unit}";
         }
-        if (Invalid().Match(text) is { Success: true } invalid) return $"\"{invalid.Groups[1].Value}\" is no value that PostgreSQL {majorVersion} takes for it";
+        if (Invalid().Match(text) is { Success: true } invalid) return $"\"{invalid.Groups[1].Value}\" is not a valid "
+            + $"value in PostgreSQL {majorVersion}";
         return text.Replace($"parameter \"{name}\"", "it", StringComparison.Ordinal);
     }
 

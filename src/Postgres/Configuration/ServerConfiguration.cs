@@ -158,7 +158,8 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             if (role is ConfiguredRole.AsWritten asked)
             {
                 if (conf.RoleIn(DurableFile.ReadOrNull(ConfigurationFile) ?? "") is not { } known)
-                    return new ConfigurationWrite.Refused($"primary_conninfo in {ConfigurationFile} cannot be read; PostgreSQL is not asked whom it follows");
+                    return new ConfigurationWrite.Refused("the upstream is unknown: primary_conninfo in "
+                        + $"{ConfigurationFile} cannot be read, and PostgreSQL cannot be queried");
                 role = asked.EndsDelay && known is ConfiguredRole.Standby late ? late.WithoutDelay() : known;
             }
             // Without a password nobody reads it, and a home directory that cannot be written is no obstacle. A former one is cleared.
@@ -200,7 +201,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return new ConfigurationWrite.Refused($"cannot write the configuration of PostgreSQL in {settings.EffectiveConfigDir}: {e.Message}");
+            return new ConfigurationWrite.Refused($"cannot write the configuration of PostgreSQL in {settings.EffectiveConfigDir}: {ErrorText.Of(e)}");
         }
     }
 

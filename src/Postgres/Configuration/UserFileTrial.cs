@@ -112,7 +112,7 @@ internal static partial class UserFileTrial
             foreach (Match syntax in SyntaxError().Matches(result.Output))
             {
                 int number = int.Parse(syntax.Groups[1].ValueSpan, CultureInfo.InvariantCulture);
-                if (number <= lines.Count && !lines[number - 1].IsLeftOut) Refuse(lines[number - 1], $"PostgreSQL cannot read it{syntax.Groups[2].Value}");
+                if (number <= lines.Count && !lines[number - 1].IsLeftOut) Refuse(lines[number - 1], $"syntax error{syntax.Groups[2].Value}");
             }
             if (refused.Count == before) break;
         }
@@ -199,7 +199,7 @@ internal static partial class UserFileTrial
             }
             List<Line>?[] included = [.. files.Select(file => depth < DeepestInclude ? ReadIncluded(file) : null)];
             if (kind == "include_dir" ? !Directory.Exists(target) : kind == "include" && included[0] is null)
-                lines.Add(new(text, path, number) { Problem = $"it includes {target}, which is not there" });
+                lines.Add(new(text, path, number) { Problem = $"the include target {target} does not exist" });
             foreach (List<Line>? part in included) lines.AddRange(part ?? []);
 
             List<Line>? ReadIncluded(string file)
@@ -222,7 +222,7 @@ internal static partial class UserFileTrial
 
     /// <summary>The server does not start with a file that it cannot read.</summary>
     private static Line Unreadable(string text, string path, int number, string target, Exception error) =>
-        new(text, path, number) { Problem = $"it includes {target}, which cannot be read ({error.Message})" };
+        new(text, path, number) { Problem = $"the include target {target} cannot be read ({ErrorText.Of(error)})" };
 
     private static string Join(IEnumerable<Line> lines) => string.Concat(lines.Select(static line => line.Text + "\n"));
 

@@ -147,7 +147,8 @@ public static partial class AttachedDirectories
                     {
                         long bytes = new DirectoryInfo(directory.Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Length);
                         if (new DriveInfo(Path.GetDirectoryName(movedData)!).AvailableFreeSpace / 2 < bytes)
-                            throw new IOException($"{directory.Path} holds WAL of data that are gone, and there is no room for it beside {settings.DataDir}; move it away");
+                            throw new IOException($"{directory.Path} contains WAL of a previous data directory, and there "
+                                + $"is not enough free space to keep it next to {settings.DataDir}; move that WAL elsewhere");
                         Directory.CreateDirectory(movedData, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
                         FailedDirectories.Mark(movedData, isCustom: true);
                     }
@@ -223,11 +224,12 @@ public static partial class AttachedDirectories
                 : WalName().IsMatch(name) || name is FailedDirectories.MarkName or ProbeName;
             if (!known)
                 throw new IOException(
-                    $"{directory.Path} is left alone: it holds {name}, which is no WAL of PostgreSQL; empty it, or set waldir to another directory");
+                    $"cannot use {directory.Path} for WAL: it contains {name}, which is not a WAL file; empty the "
+                        + "directory, or set waldir to another directory");
             if (name.Length == 24 && directory.Proof != 0 && SystemOf(entry) is { } system && system != directory.Proof)
                 throw new IOException(
-                    $"{directory.Path} is left alone: {name} in it is WAL of system {system}, and this node's was {directory.Proof}; empty it, or set waldir "
-                        + $"to another directory");
+                    $"cannot use {directory.Path} for WAL: {name} has system identifier {system}, but this node's was "
+                        + $"{directory.Proof}; empty the directory, or set waldir to another directory");
         }
     }
 
@@ -298,7 +300,8 @@ public static partial class AttachedDirectories
                     Directory.Delete(target);
                 }
                 if (!deletable)
-                    throw new IOException($"{version} belongs to data that are gone, and cannot be moved to {target} ({e.Message}); move it away", e);
+                    throw new IOException($"{version} belongs to a previous data directory and cannot be moved to "
+                        + $"{target} ({ErrorText.Of(e)}); move it elsewhere", e);
                 Directory.Delete(version, recursive: true);
             }
         }

@@ -9,6 +9,20 @@ namespace Patroni.Raft.Postgres.Directories;
 public abstract record DirectoryState
 {
     private DirectoryState() { }
+
+    /// <summary>The state in words, for error messages.</summary>
+    public string Describe() => this switch
+    {
+        Missing => "the directory does not exist",
+        Empty => "the directory is empty",
+        HalfDone => "an initdb, clone or rewind is unfinished",
+        NotWritable state => state.Reason,
+        NotADataDirectory state => state.Reason,
+        WrongVersion state => state.Reason,
+        Unreadable state => state.Reason,
+        _ => "the directory contains a database cluster",
+    };
+
     /// <summary>There is none, but it can be created.</summary>
     public sealed record Missing : DirectoryState;
     /// <summary>It is there, empty and writable.</summary>
@@ -94,14 +108,15 @@ public static class DataDirectory
         if (DirectoryWork.Find(settings.StateDirectory, path) is { Kind: DirectoryWorkKind.Rewind }) UnfinishedRewind.TrySettle(settings);
         if (DirectoryWork.Find(settings.StateDirectory, path) is { } work) return await MarkedAsync(settings, work, cancellation);
         if (ReadMajorVersion(path, out string problem) is not { } version)
-            return new DirectoryState.NotADataDirectory($"{problem}: set postgresql.data_dir to a directory of its own, or empty this one if nobody needs that");
+            return new DirectoryState.NotADataDirectory($"{problem}: set postgresql.data_dir to a dedicated directory, or "
+                + "empty this directory if its files are not needed");
         (int? binary, string? error) = await ServerBinaries.MajorVersionAsync(settings, cancellation);
         if (binary is null) return new DirectoryState.Unreadable(error!);
         if (binary != version)
             return new DirectoryState.WrongVersion(version, binary.Value,
-                $"{path} was created by PostgreSQL {version}, but {settings.Binary("postgres")} is version {binary}: set postgresql.bin_dir to the binaries "
-                    + $"of version {version}, or postgresql.data_dir to another directory: for what pg_upgrade made of the primary's data, or an empty one "
-                    + "for a replica");
+                $"{path} was created by PostgreSQL {version}, but {settings.Binary("postgres")} is version {binary}: set "
+                    + $"postgresql.bin_dir to the binaries of version {version}. For a major upgrade, set "
+                    + "postgresql.data_dir to the result of pg_upgrade on the primary, or to an empty directory on a replica");
         (ControlData? control, error) = await ReadControlDataAsync(settings, cancellation);
         return control is null ? new DirectoryState.Unreadable(error!) : new DirectoryState.Valid(control);
     }
@@ -166,7 +181,7 @@ public static class DataDirectory
         if (!result.IsSuccess) return (null, $"pg_controldata -D {settings.DataDir} failed: {result.Describe()}");
         ControlData? control = ControlData.Parse(result.Output, version, out string? missing);
         return control is null
-            ? (null, $"the output of pg_controldata -D {settings.DataDir} has no understandable \"{missing}\"")
+            ? (null, $"the output of pg_controldata -D {settings.DataDir} has no valid \"{missing}\"; check postgresql.bin_dir")
             : (control, null);
     }
 
@@ -187,7 +202,7 @@ public static class DataDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return (null, $"cannot move {settings.DataDir} away to {target}: {e.Message}");
+            return (null, $"cannot move {settings.DataDir} to {target}: {ErrorText.Of(e)}");
         }
         DirectoryWork.Abandon(settings.StateDirectory);
         FailedDirectories.Prune(settings.DataDir);
@@ -206,7 +221,7 @@ public static class DataDirectory
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return e.Message;
+            return ErrorText.Of(e);
         }
     }
 
@@ -231,7 +246,8 @@ public static class DataDirectory
     internal static void ClearForClone(PostgresSettings settings, VerifiedStopped proof)
     {
         if (Look(settings.DataDir) is null && DirectoryWork.Find(settings.StateDirectory, settings.DataDir) is not { Kind: DirectoryWorkKind.Clone })
-            throw new IOException($"{settings.DataDir} is not empty and is kept: it holds files that the clone has not written");
+            throw new IOException($"{settings.DataDir} is not empty and is kept: it contains files that the clone did not "
+                + "write; move them elsewhere");
         Empty(settings, proof, "the clone failed");
     }
 
@@ -309,11 +325,11 @@ public static class DataDirectory
             problem = content.Length == 0 ? $"{path} is empty" : $"{path} is not empty but has no PG_VERSION; it contains {string.Join(", ", content)}";
             return null;
         }
-        problem = $"{file} says '{text}', which is not a version this program knows (12 or later)";
+        problem = $"{file} contains '{text}', which is not a supported PostgreSQL version";
         if (!int.TryParse(text, out int version) || version < 12) return null;
         if (!File.Exists(Path.Combine(path, "global", "pg_control")))
         {
-            problem = $"{path} has PG_VERSION but no global/pg_control: it is not a whole data directory";
+            problem = $"{path} has PG_VERSION but no global/pg_control, so the data directory is incomplete";
             return null;
         }
         return version;
@@ -324,15 +340,16 @@ public static class DataDirectory
         if (Libc.Identify(path) is not { } identity)
         {
             int error = Libc.LastError;
-            if (error != Libc.ENOENT) return new DirectoryState.NotWritable($"cannot look at {path}: {Libc.Describe(error)}");
+            if (error != Libc.ENOENT) return new DirectoryState.NotWritable($"cannot access {path}: {Libc.Describe(error)}");
             return DirectoryAccess.WhyNotWritten(path) is { } reason ? new DirectoryState.NotWritable(reason) : new DirectoryState.Missing();
         }
         if (!Directory.Exists(path)) return new DirectoryState.NotWritable($"{path} is not a directory");
         if (Libc.Access(path, 7) != 0)
-            return new DirectoryState.NotWritable($"user {Environment.UserName} may not write {path}: {Libc.Describe(Libc.LastError)}");
+            return new DirectoryState.NotWritable($"user {Environment.UserName} cannot write to {path}: {Libc.Describe(Libc.LastError)}");
         // The server refuses a directory that another user owns.
         if (identity.Owner != Libc.GetEuid())
-            return new DirectoryState.NotWritable($"{path} belongs to user id {identity.Owner}, not to {Environment.UserName}");
+            return new DirectoryState.NotWritable($"{path} belongs to user id {identity.Owner}, not to "
+                + $"{Environment.UserName}; change the owner, or run the agent as the owner");
         return Directory.EnumerateFileSystemEntries(path).Any() ? null : new DirectoryState.Empty();
     }
 

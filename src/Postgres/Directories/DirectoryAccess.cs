@@ -11,7 +11,8 @@ public static class DirectoryAccess
     public static string? WhyNotWritten(string path)
     {
         if (Directory.Exists(path))
-            return Libc.Access(path, WriteAndEnter) == 0 ? null : $"user {Environment.UserName} may not write {path}: {Libc.Describe(Libc.LastError)}";
+            return Libc.Access(path, WriteAndEnter) == 0 ? null : $"user {Environment.UserName} cannot write to {path}: "
+                + $"{Libc.Describe(Libc.LastError)}";
         if (File.Exists(path)) return $"{path} is not a directory";
         string? parent = Path.GetDirectoryName(path.TrimEnd('/'));
         while (parent is not null && !Directory.Exists(parent)) parent = Path.GetDirectoryName(parent);

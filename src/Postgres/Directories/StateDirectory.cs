@@ -18,7 +18,7 @@ public static class StateDirectory
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return $"{path} (postgresql.state_dir) cannot be closed to other users: {error.Message}";
+            return $"cannot restrict the permissions of {path} (postgresql.state_dir): {ErrorText.Of(error)}";
         }
     }
 

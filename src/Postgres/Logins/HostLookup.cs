@@ -61,7 +61,7 @@ public static class HostLookup
         }
         catch (Exception error) when (error is SocketException or TimeoutException)
         {
-            throw new NpgsqlException($"The host name {host} cannot be resolved. Check the name and the name servers", error);
+            throw new NpgsqlException($"The host name {host} cannot be resolved (check the name and the name servers)", error);
         }
     }
 }

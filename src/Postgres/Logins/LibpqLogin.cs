@@ -106,5 +106,5 @@ internal static class LibpqLogin
             or NpgsqlException { InnerException: AuthenticationException };
 
     private static NpgsqlException TlsError(Exception failure) =>
-        new($"TLS failed: {failure.GetBaseException().Message}");
+        new($"TLS failed: {ErrorText.Of(failure.GetBaseException())}");
 }

@@ -158,7 +158,7 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
     {
         if (await Route.ConnectAsync(address, ConnectLimit, cancellation) is { } failure)
             return new(failure == SocketError.ConnectionRefused ? PgBouncerOutcome.Absent : PgBouncerOutcome.Unreachable,
-                $"no connection to {address}: {failure}");
+                $"cannot connect to {address}: {ErrorText.Of(failure)}");
         List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, user, Console, null, int.MaxValue);
         conninfo.Add(new("connect_timeout", "2"));
         Dictionary<string, string> environment = new(Tool.CLocale);

@@ -25,7 +25,8 @@ internal sealed record SharedPortSweep(int Certainty, int AssumedProcesses)
         int found = 1, unchanged = 0;
         for (int connections = 0; unchanged < Certainty * Math.Max(found + 1, AssumedProcesses); connections += Concurrency)
         {
-            if (isObsolete() || connections >= MaximumConnections) return new(PgBouncerOutcome.Unfinished, "not all of its processes were reached");
+            if (isObsolete() || connections >= MaximumConnections) return new(PgBouncerOutcome.Unfinished,
+                "could not reach all PgBouncer processes that share the port");
             foreach ((PgBouncerAnswer answer, bool changed) in await Task.WhenAll(Enumerable.Range(0, Concurrency).Select(_ => visit())))
             {
                 if (answer.Outcome != PgBouncerOutcome.Done) return answer;

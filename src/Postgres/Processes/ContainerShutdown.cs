@@ -19,8 +19,9 @@ internal static class ContainerShutdown
         if (!int.TryParse(Path.GetFileName(entry), out int pid) || PostmasterPidFile.Read($"{entry}/cwd")?.Pid != pid) return;
         using ProcessWatch? postmaster = ProcessWatch.TryOpen(pid);
         if (postmaster is null || postmaster.Signal(Libc.SigInt) != 0) return;
-        await log.WriteLineAsync("PostgreSQL cannot outlive its container and is being shut down. While the cluster is paused, the next agent does not "
-            + "start it: run \"patroni-raft restart\" for this member, or \"patroni-raft resume\".");
+        await log.WriteLineAsync("Shutting down PostgreSQL, because its container is stopping. While the cluster is "
+            + "paused, the next agent does not start PostgreSQL: run \"patroni-raft restart\" for this member, or "
+            + "\"patroni-raft resume\".");
         if (await Task.WhenAny(postmaster.Exited, Task.Delay(Limit)) != postmaster.Exited)
             await log.WriteLineAsync($"PostgreSQL did not stop within {Limit.TotalSeconds} s and is killed with the container.");
     }

@@ -19,7 +19,7 @@ internal sealed class DirectLauncher(string dataDir, Func<string?>? veto = null,
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return (null, $"cannot prepare the start in {dataDir}: {e.Message}");
+            return (null, $"cannot prepare the start in {dataDir}: {ErrorText.Of(e)}");
         }
         if (order.Request.Mode == LaunchMode.Primary && veto?.Invoke() is { } reason) return (null, reason);
         (ChildProcess? child, string? error) = ChildProcess.Start(new()
@@ -44,7 +44,7 @@ internal sealed class DirectLauncher(string dataDir, Func<string?>? veto = null,
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return new SignalResult.Refused($"cannot write the promotion files in {dataDir}: {e.Message}");
+            return new SignalResult.Refused($"cannot write the promotion files in {dataDir}: {ErrorText.Of(e)}");
         }
         return InstanceController.Send(postmaster, Libc.SigUsr1);
     }

@@ -13,9 +13,9 @@ public static class Executable
     /// <param name="command">Split into words as a shell does it, without a shell.</param>
     public static string? WhyNotStarted(string command)
     {
-        if (ShellWords.Split(command) is not [var word, ..]) return "it is empty or has an unclosed quote";
+        if (ShellWords.Split(command) is not [var word, ..]) return "the command is empty or has an unclosed quote";
         string file = ShellWords.Resolve(word);
-        if (!file.Contains('/')) return $"'{word}' is no program in PATH; what only a shell knows needs one: sh -c '...'";
+        if (!file.Contains('/')) return $"'{word}' was not found in PATH; for shell syntax or built-ins, use sh -c '...'";
         return WhyNotExecuted(file) ?? (BeginOf(file) is { } begin ? WhyNotRead(file, begin) : null);
     }
 
@@ -36,13 +36,14 @@ public static class Executable
     private static string? WhyNotRead(string script, string begin)
     {
         if (!begin.StartsWith("#!", StringComparison.Ordinal))
-            return begin.Contains('\0') ? null : $"{script} does not say in its first line who reads it, such as #!/bin/sh";
+            return begin.Contains('\0') ? null : $"{script} has no interpreter line; add a first line such as #!/bin/sh";
         string line = begin[2..].Split('\n')[0];
         if (line.Split([' ', '\t', '\r'], StringSplitOptions.RemoveEmptyEntries) is not [['/', ..] reader, .. var arguments]) return null;
-        if (line.EndsWith('\r')) return $"{script} has the line ends of Windows, with which nobody finds {reader} (sed -i 's/\\r$//')";
-        if (WhyNotExecuted(reader) is { } missing) return $"{script} wants to be read by {reader}: {missing}";
+        if (line.EndsWith('\r')) return $"{script} has Windows line endings, so its interpreter {reader} is not found; "
+            + "convert the file with sed -i 's/\\r$//'";
+        if (WhyNotExecuted(reader) is { } missing) return $"{script} needs the interpreter {reader}: {missing}";
         return Path.GetFileName(reader) == "env" && arguments is [var program] && !ShellWords.Resolve(program).Contains('/')
-            ? $"{script} wants to be read by {program}, which is no program in PATH"
+            ? $"{script} needs the interpreter {program}, which was not found in PATH"
             : null;
     }
 

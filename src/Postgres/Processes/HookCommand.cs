@@ -32,16 +32,16 @@ public static class HookCommand
             monitor = progress is null ? null : ProgressMonitor.OfProgram(child.Pid, progress);
             ProcessExit exit = await child.Exited.WaitAsync(timeout.Token).WaitAsync(monitor?.Hung ?? default);
             child.Dispose();
-            return exit.IsSuccess ? null : $"'{command}' ended with {exit}";
+            return exit.IsSuccess ? null : $"'{command}' failed ({exit})";
         }
         catch (Exception error) when (error is OperationCanceledException or TimeoutException)
         {
             bool isHung = progress is not null && !timeout.IsCancellationRequested;
             await Task.WhenAny(EndAsync(starting), Task.Delay(KillLimit, CancellationToken.None));
             return cancellation.IsCancellationRequested
-                ? $"'{command}' was ended with what waited for it"
+                ? $"'{command}' was killed, because the operation was cancelled"
                 : isHung ? progress!.Failure
-                : $"'{command}' did not end within {limit.TotalSeconds:0} s";
+                : $"'{command}' did not finish within {limit.TotalSeconds:0} s";
         }
         finally
         {

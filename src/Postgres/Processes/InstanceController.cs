@@ -115,7 +115,8 @@ public sealed partial class InstanceController : IDisposable
     {
         lock (gate)
         {
-            if (TryVerify(out InstanceProcesses before) is null) return new LaunchResult.Refused($"processes of the instance in {DataDir} still run: {before}");
+            if (TryVerify(out InstanceProcesses before) is null) return new LaunchResult.Refused(
+                $"PostgreSQL processes are still running in {DataDir}: {before}");
             // Odd while a launch is under way: no proof can be made then, and older ones are void.
             Interlocked.Increment(ref launches);
             try
@@ -373,16 +374,18 @@ public sealed partial class InstanceController : IDisposable
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Took over the running postmaster {Pid} in {DataDir}")]
     private partial void LogAdopted(int pid, string dataDir);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Launched postmaster {Pid} as {Mode} (epoch {Epoch}) in {DataDir}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Started postmaster {Pid} in {Mode} mode (epoch {Epoch}) in {DataDir}")]
     private partial void LogLaunched(int pid, LaunchMode mode, Epoch epoch, string dataDir);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Told postmaster {Pid} to promote under epoch {Epoch}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Requested the promotion of postmaster {Pid} (epoch {Epoch})")]
     private partial void LogPromote(int pid, Epoch epoch);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Stopping postmaster {Pid} ({Mode})")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Stopping postmaster {Pid} ({Mode} shutdown)")]
     private partial void LogStop(int pid, StopMode mode);
-    [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL in {DataDir} is stopped and no process of it is left, after {ElapsedMs:F1} ms")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL in {DataDir} stopped after {ElapsedMs:F1} ms")]
     private partial void LogStopped(string dataDir, double elapsedMs);
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Fenced PostgreSQL in {DataDir}: killed {Killed} processes, none is left after {ElapsedMs:F1} ms")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Fenced PostgreSQL in {DataDir}: killed all {Killed} processes in "
+        + "{ElapsedMs:F1} ms")]
     private partial void LogFenced(string dataDir, int killed, double elapsedMs);
-    [LoggerMessage(Level = LogLevel.Critical, Message = "Could not fence PostgreSQL in {DataDir}: still running after {ElapsedMs:F0} ms: {Left}")]
+    [LoggerMessage(Level = LogLevel.Critical, Message = "Could not fence PostgreSQL in {DataDir}. These processes are "
+        + "still running after {ElapsedMs:F0} ms: {Left}. Check for a hung disk, and power off this host if they cannot be killed")]
     private partial void LogNotFenced(string dataDir, string left, double elapsedMs);
 }

@@ -30,7 +30,7 @@ public sealed record InstanceProcesses(ImmutableArray<InstanceProcess> All, int?
         : string.Join(", ", All.Take(10).Select(p => $"{p.Command} ({p.Pid})"))
           + (All.Length > 10 ? $" and {All.Length - 10} more" : "")
           + (ForeignPostmaster is { } pid ? $" postmaster {pid} of another user" : "")
-          + (Unknown is { } why ? $"{(All.IsEmpty ? "" : "; ")}what cannot be seen ({why})" : "");
+          + (Unknown is { } why ? $"{(All.IsEmpty ? "" : "; ")}processes that cannot be inspected ({why})" : "");
 
     /// <summary>Looks at every process of the machine; about 3 microseconds each, and more for those of the instance.</summary>
     public static InstanceProcesses Scan(string dataDir)
@@ -85,6 +85,7 @@ public sealed class VerifiedStopped
     internal void Require(string dataDir)
     {
         if (!IsCurrent || !string.Equals(DataDir, dataDir, StringComparison.Ordinal))
-            throw new InvalidOperationException($"The proof that PostgreSQL in {DataDir} is stopped does not hold for {dataDir} any more.");
+            throw new InvalidOperationException($"PostgreSQL was verified as stopped in {DataDir}, but that check is no "
+                + $"longer valid for {dataDir}.");
     }
 }

@@ -162,7 +162,7 @@ public abstract record StartProgress
                 int why = Array.FindLastIndex(lines, SaysWhy);
                 // Some languages translate FATAL. The cause is then among the last lines, but usually not the very last.
                 if (why < 0 && GaveUp && lines.Length > 0) return string.Join(" ", lines.TakeLast(4));
-                if (why < 0) return lines.LastOrDefault() ?? $"it wrote nothing to its log ({Exit})";
+                if (why < 0) return lines.LastOrDefault() ?? $"the PostgreSQL log has no new entries ({Exit})";
                 // Of a configuration file, pg_hba.conf included, the last line names nothing but the file; what is wrong in it stands above.
                 bool isFile = lines[why].Contains("contains errors", StringComparison.Ordinal)
                     || lines[why].Contains("could not load pg_hba", StringComparison.Ordinal);

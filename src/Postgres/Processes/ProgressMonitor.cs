@@ -60,7 +60,8 @@ public sealed class ProgressMonitor : IDisposable
             string what = $"{limit.Name} (process {pid}) makes no progress";
             Report(standstill < ReportAfter && standstill < limit.Standstill / 2 ? ""
                 : standstill < limit.Standstill + ReportAfter
-                    ? $"{what}, and is killed after {limit.Standstill.TotalSeconds:0.#} s of that; check what it waits for"
+                    ? $"{what}, and will be killed after {limit.Standstill.TotalSeconds:0.#} s without progress; check "
+                        + "what the process is waiting for"
                     : $"{what}, and could not be killed; check the disks, or kill it as root");
             if (standstill >= limit.Standstill) _ = hung.CancelAsync();
         }

@@ -12,7 +12,7 @@ public static class ReadingCommand
     /// <param name="cancellation">Kills it too.</param>
     public static async Task<string?> RunAsync(string command, ReadOnlyMemory<byte> input, TimeSpan limit, CancellationToken cancellation)
     {
-        if (ShellWords.Split(command) is not [var file, .. var arguments]) return "it is empty or has an unclosed quote";
+        if (ShellWords.Split(command) is not [var file, .. var arguments]) return "the command is empty or has an unclosed quote";
         ToolResult result = await Tool.RunAsync(
             ChildSpec.OfUser(file, arguments) with { Input = input }, limit, cancellation: cancellation);
         return result.IsSuccess ? null : result.Describe();

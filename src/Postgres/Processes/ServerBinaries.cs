@@ -26,7 +26,8 @@ public static class ServerBinaries
             cancellation: cancellation);
         if (!result.IsSuccess)
             return (null, $"{path} --version failed ({result.Describe()}): set postgresql.bin_dir to the directory of the PostgreSQL binaries");
-        if (ParseMajor(result.Output) is not { } version) return (null, $"{path} --version answers '{result.Output.Trim()}', which has no version");
+        if (ParseMajor(result.Output) is not { } version) return (null, $"{path} --version printed "
+            + $"'{result.Output.Trim()}', which contains no version number; check postgresql.bin_dir");
         if (version < OldestVersion) return (null, $"{path} is PostgreSQL {version}; {OldestVersion} or later is needed");
         Known[key] = version;
         return (version, null);

@@ -67,7 +67,7 @@ internal static class Tool
                 string text = output.IsCompletedSuccessfully ? output.Result : "";
                 return new(null, text, cancellation.IsCancellationRequested ? "cancelled"
                     : timeout is null ? $"{progress.Failure} and was killed"
-                    : $"killed after {timeout.Value.TotalSeconds:F0} s without an end");
+                    : $"timed out and was killed after {timeout.Value.TotalSeconds:F0} s");
             }
         }
     }

@@ -104,8 +104,8 @@ public static class ArchiveBacklog
         for (int attempt = 1; ; attempt++)
         {
             TimeSpan left = Limit - Stopwatch.GetElapsedTime(begin);
-            if (isNeeded()) return "this node is needed";
-            if (left <= TimeSpan.Zero) return $"it took more than {Limit.TotalMinutes:0} minutes";
+            if (isNeeded()) return "archiving was interrupted, because the cluster needs this node to start";
+            if (left <= TimeSpan.Zero) return $"archiving took more than {Limit.TotalMinutes:0} minutes";
             using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             Task<ToolResult> run = Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = settings.DataDir }, left, null,
                 stop.Token);

@@ -49,10 +49,12 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     public async Task<BootstrapResult> RunAsync(CancellationToken cancellation = default)
     {
         if (controller.VerifyStopped() is null)
-            return new BootstrapResult.Failed($"cannot bootstrap: processes of an instance in {settings.DataDir} still run: {controller.Scan()}", null);
+            return new BootstrapResult.Failed("cannot bootstrap: PostgreSQL processes are still running in "
+                + $"{settings.DataDir}: {controller.Scan()}", null);
         DirectoryState state = await DataDirectory.InspectAsync(settings, cancellation);
         if (state is not (DirectoryState.Missing or DirectoryState.Empty))
-            return new BootstrapResult.Failed($"cannot bootstrap: {settings.DataDir} is not empty ({state})", null);
+            return new BootstrapResult.Failed($"cannot bootstrap: {settings.DataDir} is not empty or not usable "
+                + $"({state.Describe()})", null);
         string? failure;
         try
         {
@@ -67,7 +69,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or OperationCanceledException)
         {
-            failure = e.Message;
+            failure = ErrorText.Of(e);
         }
         return Abandon(failure);
     }
@@ -76,7 +78,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     {
         // Also after cancellation: nothing may write to the directory while it is moved.
         FenceReport fence = controller.Fence(TimeSpan.FromSeconds(5));
-        if (fence.Proof is not { } proof) return new($"{failure}; and processes are left: {fence.Left}", null);
+        if (fence.Proof is not { } proof) return new($"{failure}; these processes are still running: {fence.Left}", null);
         if (!Directory.Exists(settings.DataDir) || !Directory.EnumerateFileSystemEntries(settings.DataDir).Any()) return new(failure, null);
         (string? moved, string? error) = DataDirectory.MoveAway(settings, proof);
         LogFailed(settings.DataDir, failure, error ?? moved!);
@@ -87,7 +89,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     {
         StopResult stop = await controller.StopAsync(StopMode.Fast, settings.PgCtlTimeout, cancellation);
         if (stop is not StopResult.Stopped stopped)
-            return Abandon($"the new cluster did not stop cleanly within {settings.PgCtlTimeout.TotalSeconds:F0} s: {stop}");
+            return Abandon($"the new cluster did not stop cleanly within {settings.PgCtlTimeout.TotalSeconds:F0} s "
+                + $"(postgresql.pg_ctl_timeout){(stop is StopResult.Refused refused ? $": {refused.Reason}" : "")}");
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return Abandon(error!);
         if (control.State != ClusterRunState.ShutDown) return Abandon($"the new cluster was not shut down cleanly: its state is {control.State}");
@@ -110,7 +113,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     public static string? WhyNotTaken(PostgresSettings settings) =>
         settings.InitdbOptions.FirstOrDefault(
             option => ReservedOptions.Contains(option.Name) || (option.Name == "username" && option.Value != settings.Superuser.Username)) is { } reserved
-            ? $"option '{reserved.Name}' is set by the agent and cannot be given" : null;
+            ? $"option '{reserved.Name}' is set by the agent; remove it" : null;
 
     private async Task<string?> RunInitdbAsync(CancellationToken cancellation)
     {
@@ -156,7 +159,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         cancellation.ThrowIfCancellationRequested();
         if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {result.Describe()}";
         return DataDirectory.ReadMajorVersion(settings.DataDir, out string problem) is null
-            ? $"bootstrap method {method.Name} left no cluster: {problem}"
+            ? $"bootstrap method {method.Name} did not create a data directory: {problem}"
             : null;
     }
 
@@ -207,7 +210,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or TimeoutException)
         {
-            return $"the users of the new cluster could not be created: {e.Message}{(e.InnerException is { } inner ? $" ({inner.Message})" : "")}";
+            return $"the users of the new cluster could not be created: {ErrorText.Of(e)}";
         }
         finally
         {
@@ -220,7 +223,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         await controller.WaitReadyAsync(postmaster, limit, cancellation) switch
         {
             StartProgress.Exited exited => exited.Why,
-            StartProgress.StillStarting => $"it was not ready within {limit.TotalSeconds:0.#} s (postgresql.pg_ctl_timeout)",
+            StartProgress.StillStarting => $"PostgreSQL was not ready within {limit.TotalSeconds:0.#} s (postgresql.pg_ctl_timeout)",
             _ => null,
         };
 
@@ -250,8 +253,9 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
 
     /// <summary>Why a recovery that does nothing is waited for no longer.</summary>
     internal static string WhyGivenUp(bool restores, TimeSpan limit) => restores
-        ? $"the recovery of the new cluster did nothing for {limit.TotalMinutes:0.#} min: look whether restore_command hangs"
-        : $"the new cluster is not ready, and has done nothing to become so for {limit.TotalSeconds:0.#} s (postgresql.pg_ctl_timeout)";
+        ? $"the recovery of the new cluster made no progress for {limit.TotalMinutes:0.#} min: check whether restore_command hangs"
+        : $"the startup of the new cluster made no progress for {limit.TotalSeconds:0.#} s (postgresql.pg_ctl_timeout); "
+            + "see the PostgreSQL log";
 
     private async Task<string?> RunPostBootstrapAsync(string socket, CancellationToken cancellation)
     {
@@ -311,8 +315,9 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     private partial void LogInitdb(string dataDir);
     [LoggerMessage(Level = LogLevel.Information, Message = "Running bootstrap method {Method}: {Command}")]
     private partial void LogCustom(string method, string command);
-    [LoggerMessage(Level = LogLevel.Information, Message = "New cluster in {DataDir}, system identifier {SystemIdentifier}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Created a new cluster in {DataDir} with system identifier "
+        + "{SystemIdentifier}")]
     private partial void LogDone(string dataDir, ulong systemIdentifier);
-    [LoggerMessage(Level = LogLevel.Error, Message = "Bootstrap in {DataDir} failed: {Reason}. The directory: {Moved}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Bootstrap in {DataDir} failed: {Reason}. Incomplete data directory: {Moved}")]
     private partial void LogFailed(string dataDir, string reason, string moved);
 }

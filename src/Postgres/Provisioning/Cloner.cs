@@ -65,7 +65,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         bool holdsData = state is not (DirectoryState.Missing or DirectoryState.Empty);
         if (state is DirectoryState.NotWritable blocked) return new CloneResult.Refused($"cannot clone: {blocked.Reason}");
         if (holdsData && request.Permit is null)
-            return new CloneResult.Refused($"cannot clone: {settings.DataDir} is not empty ({state}), and there is no reason to replace it");
+            return new CloneResult.Refused($"cannot clone: {settings.DataDir} is not empty ({state.Describe()})");
         if (holdsData) request.Permit!.Require(DataTreatment.Remove, DataIncarnation.Read(settings.DataDir, settings.Name));
         List<string> failures = [];
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
@@ -107,14 +107,14 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            failures.Add(e.Message);
+            failures.Add(ErrorText.Of(e));
         }
         finally
         {
             TryDelete(passFile);
         }
         return new CloneResult.Failed(failures.Count == 0
-            ? "no member to clone from runs, and no create_replica_methods entry has no_leader" : string.Join("; ", failures));
+            ? "no running member is available to clone from, and no create_replica_methods entry has no_leader" : string.Join("; ", failures));
     }
 
     private IEnumerable<ReplicaMethod> Methods(CloneRequest request)
@@ -130,7 +130,8 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         if (control is null) return new CloneResult.Failed($"{method.Name} succeeded, but {error}");
         if (request.ExpectedSystemIdentifier is { } expected && control.SystemIdentifier != expected)
             return new CloneResult.Failed(
-                $"{method.Name} brought a cluster with system identifier {control.SystemIdentifier}, but this cluster's is {expected}");
+                $"{method.Name} copied a different cluster: its system identifier is {control.SystemIdentifier}, but this "
+                    + $"cluster's is {expected}; check the method's source");
         DataDirectory.CorrectMode(settings.DataDir);
         DataDirectory.OpenAsCopied(settings.DataDir);
         // A copy of another cluster must not start writing to that cluster's archive.
@@ -142,7 +143,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             DurableFile.Delete(Path.Combine(settings.DataDir, stranger));
         AttachedDirectories.Learn(settings, control.SystemIdentifier, control.MajorVersion);
         Incarnation incarnation = DirectoryWork.CompleteCopy(settings, mark);
-        LogDone(settings.DataDir, request.Source?.Node.Value ?? "no leader", method.Name);
+        LogDone(settings.DataDir, request.Source?.Node.Value ?? "the method's own source", method.Name);
         return new CloneResult.Done(control, incarnation, method.Name);
     }
 
@@ -169,7 +170,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         string conninfo = source is null ? "" : Conninfo.Format(Conninfo.ToolPairs(source.Address, settings.Replication, null, passFile, version.Value));
         ChildSpec? spec = method.IsBaseBackup ? BaseBackupSpec(method, source!, conninfo, version.Value) : CommandSpec(method, conninfo, passFile, out error);
         if (spec is null) return error;
-        LogMethod(method.Name, source?.Node.Value ?? "no leader");
+        LogMethod(method.Name, source?.Node.Value ?? "the method's own source");
         var copied = new BaseBackupActivity();
         // A spread checkpoint takes long, and pg_basebackup waits for it in silence.
         ProgressLimit limit = method.IsBaseBackup && spec.Arguments.Contains("--checkpoint=fast")
@@ -229,10 +230,10 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         }
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Creating the replica by {Method} from {Source}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Creating the replica with {Method} from {Source}")]
     private partial void LogMethod(string method, string source);
-    [LoggerMessage(Level = LogLevel.Error, Message = "Creating the replica by {Method} failed: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "Creating the replica with {Method} failed: {Reason}")]
     private partial void LogMethodFailed(string method, string reason);
-    [LoggerMessage(Level = LogLevel.Information, Message = "{DataDir} is a copy of {Source}, made by {Method}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Cloned {DataDir} from {Source} with {Method}")]
     private partial void LogDone(string dataDir, string source, string method);
 }

@@ -53,7 +53,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return Unknown(control, error.Message);
+            return Unknown(control, ErrorText.Of(error));
         }
     }, cancellation);
 
@@ -66,7 +66,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            LogProblem(settings.DataDir, error.Message);
+            LogProblem(settings.DataDir, ErrorText.Of(error));
             return null;
         }
     }
@@ -139,7 +139,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             if (File.Exists(temporary)) File.Delete(temporary);
-            return error.Message;
+            return ErrorText.Of(error);
         }
     }
 
@@ -147,7 +147,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
     {
         LogSaved(settings.DataDir, summary.Timeline, summary.ForkLsn,
             summary.Commits < 0 ? "an unknown number of" : summary.Commits.ToString(CultureInfo.InvariantCulture),
-            summary.Command.Length == 0 ? "there is no copy" : $"to show them, run {summary.Command}");
+            summary.Command.Length == 0 ? "no copy was saved" : $"to list the commits, run {summary.Command}");
         if (summary.Problem.Length > 0) LogProblem(settings.DataDir, summary.Problem);
         try
         {
@@ -156,7 +156,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            LogProblem(settings.DataDir, $"its summary cannot be stored: {error.Message}");
+            LogProblem(settings.DataDir, $"the summary cannot be stored: {ErrorText.Of(error)}");
         }
         store.Prune();
         return summary;
@@ -173,8 +173,9 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
 
     private static string Quote(string path) => $"'{path.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL of {DataDir} after {Fork} on timeline {Timeline} is discarded with {Commits} commit records; {Copy}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Discarding the diverged WAL of {DataDir} after {Fork} on "
+        + "timeline {Timeline}. It contains {Commits} commit records that the current leader does not have; {Copy}")]
     private partial void LogSaved(string dataDir, TimelineId timeline, Lsn fork, string commits, string copy);
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Saving the discarded WAL of {DataDir}: {Problem}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Problem while saving the discarded WAL of {DataDir}: {Problem}")]
     private partial void LogProblem(string dataDir, string problem);
 }

@@ -51,7 +51,7 @@ internal sealed class DiscardedWalScan(string dataDir, ControlData control)
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            Problem ??= $"the WAL cannot be read: {error.Message}";
+            Problem ??= $"the WAL cannot be read: {ErrorText.Of(error)}";
         }
     }
 

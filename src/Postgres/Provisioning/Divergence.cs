@@ -35,7 +35,8 @@ public static class Divergence
         Lsn reached = Lsn.Max(control.MinRecoveryEnd, control.CheckpointRedo);
         if (local != leader.Timeline && (reached > limit || control.CheckpointLocation >= limit && control.CheckpointTimeline == local))
             return new DivergenceResult.Diverged(
-                $"this node wrote timeline {local} up to {Lsn.Max(reached, control.CheckpointLocation)}, but the leader left it at {limit}");
+                $"this node wrote timeline {local} up to {Lsn.Max(reached, control.CheckpointLocation)}, but the leader's "
+                    + $"history forked from that timeline at {limit}");
         foreach (uint timeline in TimelinesInWal(settings.DataDir).Where(timeline => timeline >= local.Value))
         {
             if (timeline == leader.Timeline.Value) continue;
@@ -45,9 +46,11 @@ public static class Divergence
             // The switch point is the end of a record, and both WALs are equal up to there. The leader lacks any record that follows.
             using var reader = new WalReader(Path.Combine(settings.DataDir, "pg_wal"), new(timeline), control.WalSegmentSizeBytes, cancellation);
             if (reader.Read(end).Any())
-                return new DivergenceResult.Diverged($"this node holds WAL of timeline {timeline} beyond {end}, where the leader left it");
+                return new DivergenceResult.Diverged($"this node holds WAL of timeline {timeline} beyond {end}, where the "
+                    + "leader's history forked");
         }
-        return new DivergenceResult.Contained($"its WAL ends on timeline {local} not beyond {(local == leader.Timeline ? "the leader's" : limit.ToString())}");
+        return new DivergenceResult.Contained($"this node's WAL on timeline {local} does not extend beyond "
+            + $"{(local == leader.Timeline ? "the leader's position" : limit.ToString())}");
     }
 
     internal static IEnumerable<uint> TimelinesInWal(string dataDir) => Directory

@@ -1,5 +1,5 @@
-using System.Globalization;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
@@ -32,7 +32,7 @@ internal static class FirstRewindError
 
     /// <summary>An error as it is stored: on one line, with its time.</summary>
     internal static string Dated(string error, DateTimeOffset time) =>
-        string.Create(CultureInfo.InvariantCulture, $"{time.UtcDateTime:u}: {error.ReplaceLineEndings(" ")}");
+        $"{TimeText.Utc(time)}: {error.ReplaceLineEndings(" ")}";
 
     private static string Join(string error, string first) =>
         first.EndsWith(error.ReplaceLineEndings(" "), StringComparison.Ordinal) ? error : $"{error}; the first error was at {first}";

@@ -56,7 +56,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             await using NpgsqlCommand read = new($"SELECT pg_catalog.pg_read_binary_file('pg_wal/{TimelineHistory.FileName(current)}')", connection);
             byte[] content = (byte[])(await read.ExecuteScalarAsync(timeout))!;
             history = TimelineHistory.Parse(current, Encoding.UTF8.GetString(content));
-            if (history is null) return (null, $"{TimelineHistory.FileName(current)} of {address} cannot be understood");
+            if (history is null) return (null, $"{TimelineHistory.FileName(current)} on {address} is not a valid timeline history file");
         }
         return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history) { MissingPrivileges = advice }, (string?)null);
     });
@@ -117,11 +117,11 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            return (default, $"{address} did not answer within {limit.TotalSeconds:F1} s");
+            return (default, $"{address} did not respond within {limit.TotalSeconds:F1} s");
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or IOException or TimeoutException or FormatException)
         {
-            return (default, $"{address}: {e.Message}");
+            return (default, $"{address}: {ErrorText.Of(e)}");
         }
     }
 }

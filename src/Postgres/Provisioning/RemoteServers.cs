@@ -63,7 +63,8 @@ public static class RemoteServers
             remote.Servers.Select(server => AskAsync(new(server.Host, server.Port), replication, limit, cancellation)));
         RemoteStatus? found = answers.Select(static answer => answer.Status).FirstOrDefault(static status => status is { IsWritable: true })
             ?? answers.Select(static answer => answer.Status).OfType<RemoteStatus>().MaxBy(static status => (status.Timeline, status.Position));
-        return new(found, found is null ? $"the remote primary does not answer: {string.Join("; ", answers.Select(static answer => answer.Problem))}" : null)
+        return new(found, found is null ? "cannot query the remote primary: "
+            + $"{string.Join("; ", answers.Select(static answer => answer.Problem))}" : null)
         {
             Refusal = found is { IsWritable: true }
                 ? null

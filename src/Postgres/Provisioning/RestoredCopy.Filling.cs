@@ -11,7 +11,8 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <content>Fills the copy and recovers it.</content>
 public sealed partial class RestoredCopy
 {
-    private const string Automatic = "postgresql.auto.conf", NoSpace = "the disk was about to fill up, which PostgreSQL needs to go on";
+    private const string Automatic = "postgresql.auto.conf", NoSpace = "the restore was stopped, because the disk was "
+        + "about to fill up; free up space and run the restore again";
     private const string CurrentSegment = "SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
 
     private string RequestsFile => Path.Combine(Place, "wal-requests");
@@ -45,7 +46,8 @@ public sealed partial class RestoredCopy
                 if (problem is null || plan.Target.Time is not null || plan.Target == RecoveryTarget.Latest || Note is not { } note
                     || !Check(note).ReachedEndOfArchive) return problem;
             }
-            tell($"The backup of {RecoveryTarget.At(time)} does not lead to {plan.Target} on timeline {plan.History.Timeline}. Trying the backup before it ...");
+            tell($"The backup of {RecoveryTarget.At(time)} cannot be recovered to {plan.Target} on timeline "
+                + $"{plan.History.Timeline}. Trying the backup before it ...");
             rejected = (problem, time);
             plan = plan with { BackupBefore = time };
         }
@@ -54,7 +56,8 @@ public sealed partial class RestoredCopy
     private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
         if (Remove() is { } left) return left;
-        if (PartsOutside().FirstOrDefault(Path.Exists) is { } stranger) return $"{stranger} is there and was not made by this program: move it away";
+        if (PartsOutside().FirstOrDefault(Path.Exists) is { } stranger) return $"{stranger} already exists and was not "
+            + "created by patroni-raft; move it elsewhere";
         StateDirectory.Create(Place);
         Directory.CreateDirectory(DataDir, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         Write(new(plan.Target) { Begun = DateTimeOffset.UtcNow });
@@ -73,7 +76,8 @@ public sealed partial class RestoredCopy
         string? restore = method.RecoveryConf.GetValueOrDefault("restore_command") ?? RestoreCommandIn(DurableFile.ReadOrNull(automatic))
             ?? settings.RecoveryConf.GetValueOrDefault("restore_command");
         if (restore is null)
-            return $"nothing says how WAL comes from the archive: set restore_command in bootstrap.{method.Name}.recovery_conf or postgresql.recovery_conf";
+            return $"cannot fetch WAL from the archive: set restore_command in bootstrap.{method.Name}.recovery_conf or "
+                + "postgresql.recovery_conf";
         // What was set there at the time of the backup is for a server that others use.
         DurableFile.Write(automatic, "");
         TimelineId timeline = await ChooseTimelineAsync(plan, backup, restore, cancellation);
@@ -120,7 +124,7 @@ public sealed partial class RestoredCopy
         }
         return await Controller.WaitReadyAsync(postmaster, TimeSpan.Zero, cancellation) is StartProgress.Exited { GaveUp: true } exited
             ? WhyNoLink(exited.LastLogLines, note.Target) ?? Check(note).WhyStopped() ?? exited.Why
-            : $"PostgreSQL ended while it recovered: see {LogFile}";
+            : $"PostgreSQL exited during recovery: see {LogFile}";
     }
 
     private RecoveryCheck Check(RestoreNote note) => new(note, RestoreCommand.ParseFailures(DurableFile.ReadOrNull(RequestsFile)));

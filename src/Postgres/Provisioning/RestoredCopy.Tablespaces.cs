@@ -57,7 +57,7 @@ public sealed partial class RestoredCopy
         if (WhyNotExchanged(space.Place) is { } obstacle) return obstacle;
         string own = $"PG_{DurableFile.ReadOrNull(Path.Combine(inUse, "PG_VERSION"))?.Trim()}_";
         return Directory.EnumerateFileSystemEntries(space.Place).FirstOrDefault(entry => !Path.GetFileName(entry).StartsWith(own, StringComparison.Ordinal))
-            is { } stranger ? $"{stranger} is no part of the tablespace there, and would be moved with it" : null;
+            is { } stranger ? $"{stranger} is inside a tablespace directory but does not belong to the tablespace" : null;
     }
 
     /// <summary>What a second copy takes on every file system that gets a part of it.</summary>
@@ -94,7 +94,7 @@ public sealed partial class RestoredCopy
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or TimeoutException)
         {
-            return $"PostgreSQL does not say which tablespaces it has: {e.Message}";
+            return $"cannot query the tablespaces: {ErrorText.Of(e)}";
         }
         PrepareTablespaces((names ?? "").Split('\n').Select(static line => line.Split(' ', 2)).Where(static words => words.Length == 2)
             .ToDictionary(static words => words[0], static words => words[1]));
@@ -126,9 +126,10 @@ public sealed partial class RestoredCopy
         {
             string id = Path.GetFileName(link), place = (used.FirstOrDefault(space => space.Id == id)?.Place ?? PlaceOfDropped(id)) + Restored;
             if (Libc.RealPath(link) is not { } at)
-                return $"bootstrap.{method} left no tablespace in {target}: its command has to put it into the directory that --tablespaces names";
+                return $"bootstrap.{method} restored no tablespace into {target}: the command must use the directory "
+                    + "given by --tablespaces";
             if (!at.StartsWith(Entries + "/", StringComparison.Ordinal) && used.All(space => space.Place + Restored != at))
-                return $"bootstrap.{method} restored a tablespace into {at}: its command has to put it into the directory that --tablespaces names";
+                return $"bootstrap.{method} restored a tablespace into {at}: the command must use the directory given by --tablespaces";
             if (at != place && WhyNotBrought(at, place) is { } problem) return problem;
             File.Delete(link);
             File.CreateSymbolicLink(link, place);
@@ -166,8 +167,8 @@ public sealed partial class RestoredCopy
         catch (IOException e)
         {
             string name = Path.GetFileName(from);
-            return $"a tablespace was called {name} at the time of the backup, and could not be moved to {to} ({e.Message}): call it {name} again with ALTER "
-                + $"TABLESPACE, and restore once more";
+            return $"the tablespace named {name} in the backup could not be moved to {to} ({ErrorText.Of(e)}): rename the "
+                + $"tablespace back to {name} with ALTER TABLESPACE, and run the restore again";
         }
     }
 
@@ -185,8 +186,8 @@ public sealed partial class RestoredCopy
 
     /// <summary>Why the recovery ended, when that was because of it.</summary>
     private static string? WhyNoLink(string log, RecoveryTarget target) => log.Contains("Tablespace/CREATE", StringComparison.Ordinal)
-        ? $"a tablespace was created after the backup and before {target}, and a recovery beside the cluster would write into the one that is in use: restore "
-            + $"an earlier time, or restore into a new cluster, see \"A new cluster from a backup\" in docs/backup.md"
+        ? $"a tablespace was created after the backup and before {target}, so recovery on this host would overwrite the "
+            + "live tablespace: restore an earlier time, or restore into a new cluster (see docs/backup.md)"
         : null;
 
     /// <summary>Nor could it remove the links of tablespaces that were dropped before the target, over which later backups would stumble.</summary>

@@ -22,7 +22,7 @@ public sealed partial class RestoredCopy
 
     /// <summary>What was restored into its own directory can be moved; what a method linked to another place may be anybody's.</summary>
     private string? WhyWalIsElsewhere(string method) => new FileInfo(Path.Combine(DataDir, WalName)).LinkTarget is { } target
-        ? $"bootstrap.{method} made pg_wal a link to {target}: it has to leave the WAL in the directory that it is told" : null;
+        ? $"bootstrap.{method} made pg_wal a link to {target}: the command must keep pg_wal inside the directory given by --datadir" : null;
 
     /// <summary>Brings the WAL of the copy, which is stopped, beside that of the data in use. Returns why it cannot be.</summary>
     private string? MoveWal()
@@ -32,7 +32,7 @@ public sealed partial class RestoredCopy
         FileInfo[] files = new DirectoryInfo(own).GetFiles("*", SearchOption.AllDirectories);
         // The WAL that is written now must find room, too.
         if (new DriveInfo(Path.GetDirectoryName(used)!).AvailableFreeSpace - files.Sum(static file => file.Length) < RestoreRules.ReservedBytes)
-            return $"the disk of {used} has no room for the restored WAL";
+            return $"the disk of {used} has too little free space for the restored WAL";
         try
         {
             Clear(target);
@@ -49,7 +49,7 @@ public sealed partial class RestoredCopy
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return $"the restored WAL cannot be moved to {target}: {e.Message}";
+            return $"the restored WAL cannot be moved to {target}: {ErrorText.Of(e)}";
         }
     }
 
@@ -85,7 +85,7 @@ public sealed partial class RestoredCopy
     /// <param name="name">The new name, in the same file system.</param>
     private static void Rename(string dataDir, string entry, string name)
     {
-        string link = Path.Combine(dataDir, entry), former = Libc.RealPath(link) ?? throw new IOException($"{link} leads nowhere");
+        string link = Path.Combine(dataDir, entry), former = Libc.RealPath(link) ?? throw new IOException($"{link} is a broken symbolic link");
         if (former == name) return;
         // Whoever was interrupted may have left a link of that name, to the old one or to itself.
         string? left = new FileInfo(name).LinkTarget;
@@ -120,7 +120,7 @@ public sealed partial class RestoredCopy
     private static void Exchange(string one, string other)
     {
         int error = Libc.Exchange(one, other);
-        if (error != 0) throw new IOException($"{one} and {other} cannot change places: {Libc.Describe(error)}");
+        if (error != 0) throw new IOException($"cannot swap {one} and {other}: {Libc.Describe(error)}");
         DurableFile.FsyncDirectory(Path.GetDirectoryName(one)!);
         DurableFile.FsyncDirectory(Path.GetDirectoryName(other)!);
     }

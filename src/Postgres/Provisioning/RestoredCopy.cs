@@ -51,8 +51,9 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     /// <summary>Why this user cannot restore anything here; null when it can.</summary>
     public string? WhyNotHere() =>
         Libc.Identify(inUse) is not { } found ? $"there is no data directory {inUse} on this machine"
-        : found.Owner != Libc.GetEuid() ? $"{inUse} belongs to another user: run this as that user, for example with sudo -u postgres"
-        : Directory.Exists(DataDir) && Note is null ? $"{DataDir} is there and was not made by this program: move it away"
+        : found.Owner != Libc.GetEuid() ? $"{inUse} belongs to another user: run this command as the owner, for example "
+            + "with sudo -u postgres"
+        : Directory.Exists(DataDir) && Note is null ? $"{DataDir} already exists and was not created by patroni-raft; move it elsewhere"
         : null;
 
     /// <summary>What there is.</summary>
@@ -78,15 +79,16 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         {
             Directory.CreateDirectory(one);
             Directory.CreateDirectory(other);
-            return Libc.Exchange(one, other) is not 0 and var error ? $"the file system of {directory} does not do that ({Libc.Describe(error)})" : null;
+            return Libc.Exchange(one, other) is not 0 and var error ? $"the file system of {directory} cannot swap "
+                + $"directories atomically ({Libc.Describe(error)})" : null;
         }
         catch (UnauthorizedAccessException)
         {
-            return $"user {Environment.UserName} may not make directories in {Path.GetDirectoryName(directory)}";
+            return $"user {Environment.UserName} cannot create directories in {Path.GetDirectoryName(directory)}";
         }
         catch (IOException e)
         {
-            return e.Message;
+            return ErrorText.Of(e);
         }
         finally
         {
@@ -118,7 +120,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
             {
                 string? state = await server.ScalarAsync(progress, limit.Token);
                 if (state == "done") return (wal, null);
-                if (state == "failed") return (wal, "archive_command fails: see PostgreSQL's log");
+                if (state == "failed") return (wal, "archive_command fails: see the PostgreSQL log");
                 await Task.Delay(Look, limit.Token);
             }
         }
@@ -159,11 +161,12 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     /// <param name="cancellation">Ends the wait.</param>
     public async Task<string?> FinishAsync(string keptAt, CancellationToken cancellation)
     {
-        if (Note is not { IsFilled: true } note) return "nothing was restored that could be accepted";
+        if (Note is not { IsFilled: true } note) return "there is no restored copy to accept; run the restore first";
         if (await RecoverAsync(note, cancellation) is { } problem) return problem;
         // It was so when the copy was begun, and tablespaces come and go. Nobody shall find that out with PostgreSQL stopped.
         if (WhyTablespacesStay() is { } obstacle)
-            return $"the restored data could not take the place of those in use in one step, because {obstacle}: change that, and accept them then";
+            return $"the restored copy cannot replace the live data atomically, because {obstacle}; fix the cause, then "
+                + "accept the copy again";
         note = Note!;
         string? spaces;
         try
@@ -174,7 +177,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or TimeoutException)
         {
-            return $"the users of the restored data could not be set: {e.Message}";
+            return $"cannot update the users in the restored copy: {ErrorText.Of(e)}";
         }
         if (await Controller.StopAsync(StopMode.Fast, settings.PgCtlTimeout, cancellation) is not StopResult.Stopped)
             return $"the restored PostgreSQL did not stop within {settings.PgCtlTimeout.TotalSeconds:0} s";
@@ -190,11 +193,12 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     /// <summary>What the copy is, once it was finished; null with the reason while it is not.</summary>
     public async Task<(RestoredData? Data, string? Problem)> ReadFinishedAsync(CancellationToken cancellation)
     {
-        if (Note is not { KeptAt.Length: > 0 }) return (null, "there are no restored data that were accepted");
-        if (Controller.VerifyStopped(out InstanceProcesses left) is null) return (null, $"the restored data are in use: {left}");
+        if (Note is not { KeptAt.Length: > 0 }) return (null, "no restored copy has been accepted");
+        if (Controller.VerifyStopped(out InstanceProcesses left) is null) return (null, $"the restored copy is in use: {left}");
         (ControlData? control, string? error) = await ReadAsync(cancellation);
         if (control is null) return (null, error);
-        if (control.State != ClusterRunState.ShutDown) return (null, $"the restored data were not stopped cleanly: {control.State}");
+        if (control.State != ClusterRunState.ShutDown) return (null, "the restored copy was not shut down cleanly: its "
+            + $"state is {control.State}");
         string history = HistoryFile(control.CheckpointTimeline);
         return TimelineHistory.Parse(control.CheckpointTimeline, DurableFile.ReadOrNull(history) ?? "") is { } known
             ? (new(control.SystemIdentifier, control.CheckpointTimeline, [.. known.Ancestors.Select(static a => new TimelineFork(a.Timeline, a.SwitchPoint))]),
@@ -214,7 +218,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     {
         proof.Require(settings.DataDir);
         string kept = Note?.KeptAt ?? "";
-        if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal) || Path.Exists(kept)) throw new IOException($"the former data cannot be kept at '{kept}'");
+        if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal) || Path.Exists(kept)) throw new IOException(
+            $"the previous data directory cannot be kept at '{kept}'");
         foreach (string file in Directory.EnumerateFiles(DataDir).Where(IsOfNode)) File.Delete(file);
         foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) DurableFile.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
         mark.Write(DataDir);
@@ -251,7 +256,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     {
         proof.Require(settings.DataDir);
         string kept = RestoreNote.Parse(DurableFile.ReadOrNull(NoteFile))?.KeptAt ?? "";
-        if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal)) throw new IOException("nothing says where the former data are");
+        if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal)) throw new IOException(
+            "the location of the previous data directory is not recorded");
         // Names must not keep the cluster from its data.
         TryRename(() =>
         {
@@ -274,10 +280,10 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         bool isThere = Directory.Exists(DataDir);
         if (isThere)
         {
-            if (note is null) return $"{DataDir} is there and was not made by this program: move it away";
+            if (note is null) return $"{DataDir} already exists and was not created by patroni-raft; move it elsewhere";
             // Whoever was told to take it must not take what is being removed.
             if (note.KeptAt.Length > 0) Write(note = note with { KeptAt = "" });
-            if (Controller.Fence(FenceLimit).Proof is null) return $"processes in {DataDir} cannot be ended";
+            if (Controller.Fence(FenceLimit).Proof is null) return $"the processes in {DataDir} could not be killed";
             // Nothing starts on what is left when this is interrupted.
             DurableFile.Delete(Path.Combine(DataDir, "global", "pg_control"));
             PermitLinks(true);
@@ -299,7 +305,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
 
     private async Task<(ControlData? Control, string? Error)> ReadAsync(CancellationToken cancellation)
     {
-        if (DataDirectory.ReadMajorVersion(DataDir, out string problem) is null) return (null, $"the method left no data: {problem}");
+        if (DataDirectory.ReadMajorVersion(DataDir, out string problem) is null) return (null,
+            $"the restore method did not create a data directory: {problem}");
         return await DataDirectory.ReadControlDataAsync(settings with { DataDir = DataDir }, cancellation);
     }
 

@@ -54,7 +54,7 @@ internal static class RewindChecks
         }
         catch (UnauthorizedAccessException denied)
         {
-            return ($"{denied.Message} Give user {Environment.UserName} access to it, or move it out of the data directory", 0);
+            return ($"{ErrorText.Of(denied)}. Give user {Environment.UserName} access to that path, or move it out of the data directory", 0);
         }
         string dataDir = settings.DataDir;
         return (WhyNotWritable(dataDir, source, local) ?? WhyNoSpace(dataDir, source, local),

@@ -65,7 +65,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            result = Fail($"the rewind of {settings.DataDir} failed: {e.Message}");
+            result = Fail($"the rewind of {settings.DataDir} failed: {ErrorText.Of(e)}");
         }
         return result;
     }
@@ -74,17 +74,18 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     {
         DirectoryState state = await DataDirectory.InspectAsync(settings, cancellation);
         if (state is DirectoryState.HalfDone { Work: { Kind: DirectoryWorkKind.Rewind, HasEnded: true } ended })
-            return await FinishAsync(ended.Source, "pg_rewind ended before the agent did", ended.Mark);
-        if (state is DirectoryState.HalfDone { MustBeCloned: { } gone }) return new RewindResult.Impossible($"{gone}; it must be cloned");
+            return await FinishAsync(ended.Source, "pg_rewind had finished before the agent restarted", ended.Mark);
+        if (state is DirectoryState.HalfDone { MustBeCloned: { } gone }) return new RewindResult.Impossible($"{gone}; this member must be re-cloned");
         DirectoryWork? unfinished = state is DirectoryState.HalfDone { Work.Kind: DirectoryWorkKind.Rewind } half ? half.Work : null;
         bool again = unfinished is not null;
-        if (state is not DirectoryState.Valid && !again) return new RewindResult.Impossible($"{settings.DataDir} is not a whole data directory: {state}");
+        if (state is not DirectoryState.Valid && !again) return new RewindResult.Impossible(
+            $"{settings.DataDir} is not a complete data directory: {state.Describe()}");
         if (unfinished is { Error: null })
             DirectoryWork.Seal(settings.StateDirectory, settings.DataDir, FirstRewindError.Dated("pg_rewind was interrupted", unfinished.StartedAt));
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return new RewindResult.Impossible(error!);
         (LeaderInspection? source, error) = await LeaderInspection.ReadAsync(leader, settings, TimeSpan.FromSeconds(10), cancellation);
-        if (source is null) return Fail($"cannot ask the leader: {error}");
+        if (source is null) return Fail($"cannot query the leader: {error}");
         if (source.SystemIdentifier != control.SystemIdentifier)
             return new RewindResult.Impossible(
                 $"{settings.DataDir} has system identifier {control.SystemIdentifier}, but the leader's is {source.SystemIdentifier}: they are different "
@@ -121,7 +122,8 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     private RewindResult.Failed Fail(string error) => new(FirstRewindError.Keep(settings, error), Work() is not null);
 
     private string? Obstacle(ControlData control) =>
-        DataDirectory.WasNeverStarted(settings.DataDir) ? "it was copied here and never started, which pg_rewind cannot work with: it must be cloned"
+        DataDirectory.WasNeverStarted(settings.DataDir) ? "pg_rewind cannot process a copy that was never started; this "
+            + "member must be re-cloned"
         : !settings.UsePgRewind ? "postgresql.use_pg_rewind is off"
         : !control.AllowsRewind ? "pg_rewind needs data checksums or wal_log_hints, and this cluster has neither"
         : Libc.Access(settings.Binary("pg_rewind"), 1) != 0 ? $"{settings.Binary("pg_rewind")} is missing or not executable"
@@ -276,9 +278,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Rewinding {DataDir}: {Why}")]
     private partial void LogRewinding(string dataDir, string why);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Crash recovery of {DataDir} (state {State}) before pg_rewind")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Running crash recovery of {DataDir} (state {State}) before pg_rewind")]
     private partial void LogRecovering(string dataDir, ClusterRunState state);
-    [LoggerMessage(Level = LogLevel.Information, Message = "{DataDir} was rewound to {Leader}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Rewound {DataDir} to the timeline of {Leader}")]
     private partial void LogDone(string dataDir, string leader);
     [LoggerMessage(Level = LogLevel.Error, Message = "pg_rewind of {DataDir} failed: {Reason}")]
     private partial void LogFailed(string dataDir, string reason);

@@ -89,7 +89,7 @@ public sealed class SqlClient : IAsyncDisposable
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or TimeoutException)
         {
-            throw new SqlFailedException(null, (e.InnerException is null ? e.Message : $"{e.Message}: {e.InnerException.Message}").ReplaceLineEndings(" "));
+            throw new SqlFailedException(null, ErrorText.Of(e));
         }
     }
 

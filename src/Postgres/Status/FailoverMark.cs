@@ -43,7 +43,7 @@ internal static class FailoverMark
         }
         catch (Exception e) when (InstanceCommands.IsExpected(e))
         {
-            return e.Message;
+            return ErrorText.Of(e);
         }
         finally
         {

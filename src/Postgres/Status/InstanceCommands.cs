@@ -149,7 +149,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
         }
         catch (Exception e) when (IsExpected(e))
         {
-            return new(e.Message);
+            return new(ErrorText.Of(e));
         }
     }
 
@@ -253,15 +253,16 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
     {
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(limit);
-        string last = "PostgreSQL does not answer";
+        string last = "PostgreSQL does not respond";
         try
         {
             await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
             await using NpgsqlCommand command = new("""
                 SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN ''
-                  WHEN pg_catalog.current_setting('primary_conninfo') <> '' THEN 'PostgreSQL has not taken its new configuration'
+                  WHEN pg_catalog.current_setting('primary_conninfo') <> '' THEN 'PostgreSQL has not loaded its new configuration'
                   WHEN EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE status IS NOT NULL) THEN
-                    CASE WHEN pg_catalog.pg_is_wal_replay_paused() THEN 'the WAL receiver goes on because replay is paused' ELSE 'the WAL receiver goes on' END
+                    CASE WHEN pg_catalog.pg_is_wal_replay_paused() THEN 'the WAL receiver is still running because replay is paused'
+                      ELSE 'the WAL receiver is still running' END
                   ELSE '' END
                 """, connection);
             await using NpgsqlCommand idle = new(

@@ -23,11 +23,11 @@ public static class LoginTrial
     {
         var refused = ImmutableArray.CreateBuilder<RefusedParameter>();
         if (ParameterValue.ParseBool(parameters.GetValueOrDefault("db_user_namespace", "off")) == true && !settings.Superuser.Username.EndsWith('@'))
-            refused.Add(new("db_user_namespace", $"the agent could not log in any more: PostgreSQL would look for a user \"{settings.Superuser.Username}"
-                + $"@{settings.Database}\""));
+            refused.Add(new("db_user_namespace", "the agent could no longer log in: PostgreSQL would look for a user "
+                + $"\"{settings.Superuser.Username}@{settings.Database}\""));
         if (ParameterValue.Milliseconds(parameters.GetValueOrDefault("transaction_timeout", "0")) is > 0 and < ShortestLoginMs)
-            refused.Add(new("transaction_timeout", $"nobody could be sure to log in: a login is a transaction, too, and takes up to {ShortestLoginMs} ms; "
-                + "a number without a unit means milliseconds"));
+            refused.Add(new("transaction_timeout", "logins could fail: this timeout also applies to a login, which can "
+                + $"take {ShortestLoginMs} ms; a number without a unit means milliseconds"));
         // The libraries may be where nothing was looked for before.
         KeyValuePair<string, string>[] path =
             [.. parameters.Where(static pair => pair.Key.Equals(PreloadLibraries.PathName, StringComparison.OrdinalIgnoreCase))];
@@ -37,7 +37,7 @@ public static class LoginTrial
             // Whoever is refused anyway says nothing of the libraries.
             if (await WhyRefusedAsync(settings, [.. path, new(name, value)], cancellation) is { } reason
                 && await WhyRefusedAsync(settings, [], cancellation) is null)
-                refused.Add(new(name, $"nobody could log in: {reason}"));
+                refused.Add(new(name, $"all logins would fail: {reason}"));
         }
         return refused.ToImmutable();
     }

@@ -66,7 +66,7 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error) || error is UnauthorizedAccessException)
         {
-            return new(error is OperationCanceledException ? "it was given up" : error.Message, default);
+            return new(error is OperationCanceledException ? "the update timed out or was cancelled" : ErrorText.Of(error), default);
         }
     }
 
@@ -99,8 +99,8 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
                 string? place = await server.ScalarAsync(
                     "SELECT pg_catalog.concat_ws(' line ', sourcefile, sourceline::text) FROM pg_catalog.pg_settings WHERE name = 'synchronous_standby_names'",
                     cancellation);
-                return $"synchronous_standby_names is '{shown}'{(place is { Length: > 0 } ? $" by {place}" : "")} although the cluster set '{value}'; it "
-                    + $"must not be set elsewhere";
+                return $"synchronous_standby_names is '{shown}'{(place is { Length: > 0 } ? $" in {place}" : "")}, but "
+                    + $"the cluster set '{value}'; remove the overriding setting";
             }
             await Task.Delay(Poll, cancellation);
         }
@@ -126,7 +126,8 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
             if (left is null) left = [.. busy];
             else left.IntersectWith(busy);
             if (left.Count == 0) return null;
-            if (Stopwatch.GetElapsedTime(began) >= TakeLimit) return $"the WAL senders {string.Join(", ", left)} do not take the new synchronous_standby_names";
+            if (Stopwatch.GetElapsedTime(began) >= TakeLimit) return $"the WAL senders {string.Join(", ", left)} have not "
+                + "applied the new synchronous_standby_names";
             await Task.Delay(Poll, cancellation);
         }
     }

@@ -31,7 +31,7 @@ public static partial class ReplicationLog
     public static string Refusal(string text) =>
         Attempt().Matches(text) is [.., { } last] && Refused().Match(text, last.Index) is { Success: true } refused && refused.Index == last.Index
         && text.LastIndexOf("started streaming WAL", StringComparison.Ordinal) < last.Index
-            ? refused.Groups["reason"].Value.Replace("\\\"", "\"").Replace("\"\"", "\"")
+            ? refused.Groups["severity"].Value + refused.Groups["reason"].Value.Replace("\\\"", "\"").Replace("\"\"", "\"")
             : "";
 
     // xlog.c, slot.c and walreceiver.c; the first line of a stream that begins is written before it is known whether the WAL is there. Quotes are doubled or
@@ -43,7 +43,7 @@ public static partial class ReplicationLog
 
     // A login that is refused, a certificate, and a name that leads nowhere. The message ends with its line, or with its field.
     [GeneratedRegex("""
-        could not connect to the primary server: [^\n]*?(?:FATAL:  (?!the database system is )|(?=SSL error|server certificate|root certificate|could not translate host name))(?<reason>[^\n]+?)(?="(?:,(?! )|})|\\n|\r?\n|$)
+        could not connect to the primary server: [^\n]*?(?:(?<severity>FATAL: ) (?!the database system is )|(?=SSL error|server certificate|root certificate|could not translate host name))(?<reason>[^\n]+?)(?="(?:,(?! )|})|\\n|\r?\n|$)
         """)]
     private static partial Regex Refused();
 }

@@ -46,7 +46,7 @@ public sealed record RunningInstance
         {
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             if (await ColumnAsync(connection, "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", cancellation) is [])
-                return (null, $"{target.User.Username} is no superuser; the agent needs one, and only a superuser sees all settings");
+                return (null, $"{target.User.Username} is not a superuser; connect as a superuser, so that all settings can be read");
             var settings = await PairsAsync(connection, SettingsSql, cancellation);
             var always = await PairsAsync(connection,
                 $"SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE name IN "
@@ -59,8 +59,7 @@ public sealed record RunningInstance
         catch (Exception e) when (e is NpgsqlException or SocketException or IOException or TimeoutException)
         {
             return (null,
-                $"PostgreSQL at {target.Address.Host}:{target.Address.Port} cannot be asked as {target.User.Username}: "
-                    + $"{e.InnerException?.Message ?? e.Message}");
+                $"cannot query PostgreSQL at {target.Address.Host}:{target.Address.Port} as {target.User.Username}: {ErrorText.Of(e)}");
         }
     }
 
@@ -94,7 +93,7 @@ public sealed record RunningInstance
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            notes.Add($"{file} cannot be read ({e.Message}); its lines are missing");
+            notes.Add($"{file} cannot be read ({ErrorText.Of(e)}); add its lines to the configuration manually");
             return [];
         }
     }
@@ -113,7 +112,7 @@ public sealed record RunningInstance
         }
         string[] usual = [$"/usr/lib/postgresql/{version / 10000}/bin", $"/usr/pgsql-{version / 10000}/bin"];
         string? found = usual.FirstOrDefault(directory => File.Exists(Path.Combine(directory, "postgres")));
-        if (found is null) notes.Add("the directory of the PostgreSQL programs could not be found; set postgresql.bin_dir");
+        if (found is null) notes.Add("the directory of the PostgreSQL binaries was not found; set postgresql.bin_dir");
         return found;
     }
 

@@ -35,7 +35,8 @@ internal static class SlotKeeper
         if (duty.Rule == SlotRule.Away && await PositionAsync() > position)
         {
             await DropKeeperAsync();
-            return $"its consumer is away, and vacuum goes on waiting for it: {problem ?? "no other slot could be moved to its position"}";
+            return "cannot release the xmin of this inactive slot, which holds back vacuum: "
+                + $"{problem ?? "a replacement slot could not be moved to its position"}";
         }
         // Between the two nothing else keeps the WAL: the server does both, whatever becomes of this agent, and nobody ends it in between.
         await Slots.ExecuteAsync(connection,
@@ -79,7 +80,7 @@ internal static class SlotKeeper
         }
         catch (Exception e) when (InstanceCommands.IsExpected(e))
         {
-            return e.Message;
+            return ErrorText.Of(e);
         }
     }
 }

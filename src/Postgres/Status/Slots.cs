@@ -61,7 +61,7 @@ public static class Slots
         }
         catch (Exception e) when (InstanceCommands.IsExpected(e))
         {
-            problems.Add(e.Message);
+            problems.Add(ErrorText.Of(e));
         }
         return new(done.ToImmutable(), problems.ToImmutable());
     }

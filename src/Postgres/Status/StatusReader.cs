@@ -109,11 +109,8 @@ public sealed class StatusReader : IAsyncDisposable
         PostgresException p => new StatusResult.Rejected(p.SqlState, p.MessageText),
         OperationCanceledException or TimeoutException => new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),
         NpgsqlException { InnerException: TimeoutException } => new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),
-        _ => new StatusResult.NotAccepting(ServerPhase.NotListening, Texts(e)),
+        _ => new StatusResult.NotAccepting(ServerPhase.NotListening, ErrorText.Of(e)),
     };
-
-    private static string Texts(Exception e) =>
-        e.InnerException is { } inner && !e.Message.Contains(inner.Message, StringComparison.Ordinal) ? $"{e.Message.TrimEnd('.')}: {Texts(inner)}" : e.Message;
 
     // All phases have the same SQLSTATE, and the message is translated (lc_messages). The file is gone once a shutdown has finished.
     private ServerPhase PhaseOf(PostgresException e) =>

@@ -173,7 +173,7 @@ internal sealed class StatusSession : IAsyncDisposable
     private static string FileErrors(int major) => $"""
         SELECT {CatalogNames.Bytes("e.text")} FROM (
         SELECT pg_catalog.concat({FileOf("h", "hba_file", "pg_hba.conf", major)}, ' line ', h.line_number, ': ',
-          CASE WHEN h.error NOT LIKE '%record cannot match because%' THEN h.error ELSE 'an option has a value that it does not know' END,
+          CASE WHEN h.error NOT LIKE '%record cannot match because%' THEN h.error ELSE 'an option has an invalid value' END,
           ', and would not start with it') AS text, -2 AS number
         FROM pg_catalog.pg_hba_file_rules h WHERE {IsUnreadable}
         UNION ALL

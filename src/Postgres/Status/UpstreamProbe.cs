@@ -87,7 +87,7 @@ public static partial class UpstreamProbe
             return error.SqlState switch
             {
                 PostgresErrorCodes.CannotConnectNow => null,
-                _ when !isLoggedIn => new(Refusal: error.MessageText),
+                _ when !isLoggedIn => new(Refusal: ErrorText.Of(error)),
                 PostgresErrorCodes.UndefinedFile => new(Segment().Match(error.MessageText).Value),
                 PostgresErrorCodes.UndefinedObject => OfSlot("does not exist"),
                 PostgresErrorCodes.ObjectInUse => OfSlot(Active),

@@ -16,12 +16,14 @@ internal sealed partial class Formation(
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan ReportEvery = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan WarnAfter = TimeSpan.FromMinutes(10);
 
     /// <summary>Waits for all, then tells the incarnations that formed the group.</summary>
     /// <exception cref="RaftStartException">A group exists and this node was not part of its formation, or members are configured differently.</exception>
     public async Task<ImmutableArray<Guid>> WaitAsync(CancellationToken cancellation)
     {
-        var lastReport = Environment.TickCount64;
+        var started = Environment.TickCount64;
+        long? lastReport = null;
         while (true)
         {
             var answers = await Task.WhenAll(initial.Where(member => !member.Equals(self)).Select(member => AskAsync(member, cancellation)));
@@ -50,10 +52,12 @@ internal sealed partial class Formation(
                 return [.. answers.Select(answer => answer.Facts!.Incarnation).Append(incarnation)];
             }
 
-            if (Environment.TickCount64 - lastReport > ReportEvery.TotalMilliseconds)
+            if (lastReport is null || Environment.TickCount64 - lastReport > ReportEvery.TotalMilliseconds)
             {
                 lastReport = Environment.TickCount64;
-                LogWaiting(logger, initial.Length, string.Join(", ", missing));
+                // Operators start the agents one after another, so a missing member is normal at first.
+                var isTrouble = answers.Any(answer => answer.IsStranger) || lastReport - started > WarnAfter.TotalMilliseconds;
+                LogWaiting(logger, isTrouble ? LogLevel.Warning : LogLevel.Information, initial.Length, string.Join(", ", missing));
             }
 
             await Task.Delay(RetryDelay, cancellation);
@@ -70,30 +74,33 @@ internal sealed partial class Formation(
                 ? facts.Formation
                 : throw new RaftStartException(
                     RaftStartFailure.DirectoryLost,
-                    $"{name} already belongs to a group ({facts.Identity.ClusterId}), but the Raft directory of {RaftAddress.Format(self)} is empty."
-                    + " If this node's directory was lost: run `patroni-raft raft remove` for it on a healthy node, then start it with raft.join.");
+                    $"{name} already belongs to a Raft group ({facts.Identity.ClusterId}), but the Raft directory of this "
+                        + $"node ({RaftAddress.Format(self)}) is empty. If the directory was lost, run `patroni-raft raft "
+                        + "remove` for this node on a healthy node, then start this node with raft.join.");
         }
 
         if (!facts.Self.Equals(member))
         {
             throw new RaftStartException(
                 RaftStartFailure.Configuration,
-                $"The node at {name} calls itself {RaftAddress.Format(facts.Self)}: raft.self_addr there and raft.partner_addrs here must agree.");
+                $"The node at {name} has raft.self_addr {RaftAddress.Format(facts.Self)}. Use the same address in "
+                    + "raft.partner_addrs on this node.");
         }
 
         if (!facts.Initial.ToHashSet().SetEquals(initial))
         {
             throw new RaftStartException(
                 RaftStartFailure.Configuration,
-                $"{name} wants to form a group of {Text(facts.Initial)}, this node one of {Text(initial)}: raft.self_addr and raft.partner_addrs must give "
-                    + $"the same set on all nodes.");
+                $"The initial Raft members differ: {name} has {Text(facts.Initial)}, but this node has {Text(initial)}. "
+                    + "raft.self_addr and raft.partner_addrs must give the same set on all nodes.");
         }
 
         if (facts.WantedTransport != transport.Name)
         {
             throw new RaftStartException(
                 RaftStartFailure.Configuration,
-                $"{name} wants to form a group over {facts.WantedTransport}, this node one over {transport}: raft.transport must be the same on all nodes.");
+                $"{name} uses the transport {facts.WantedTransport}, but this node uses {transport}: raft.transport must "
+                    + "be the same on all nodes.");
         }
 
         return null;
@@ -109,12 +116,21 @@ internal sealed partial class Formation(
         }
         catch (Exception e) when (e is IOException or SocketException || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
-            return (member, null, e is OperationCanceledException ? "no answer" : e.Message, PeerTrust.IsStranger(e));
+            return (member, null, Describe(e), PeerTrust.IsStranger(e));
         }
     }
 
+    private static string Describe(Exception error) => error.GetBaseException() switch
+    {
+        _ when PeerTrust.IsStranger(error) => "authentication failed; compare scope and raft.password or raft.tls",
+        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => "not listening yet",
+        OperationCanceledException => "timed out",
+        _ => ErrorText.Of(error),
+    };
+
     private static string Text(ImmutableArray<EndPoint> members) => string.Join(", ", members.Select(RaftAddress.Format).Order(StringComparer.Ordinal));
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "A new group of {Count} needs all its members to begin; still waiting for {Missing}")]
-    private static partial void LogWaiting(ILogger logger, int count, string missing);
+    [LoggerMessage(Message = "A new Raft group forms when all {Count} agents are running; "
+        + "still waiting for {Missing}")]
+    private static partial void LogWaiting(ILogger logger, LogLevel level, int count, string missing);
 }

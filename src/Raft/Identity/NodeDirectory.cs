@@ -46,13 +46,14 @@ internal sealed class NodeDirectory : IDisposable
             catch (IOException e) when (File.Exists(lockPath))
             {
                 throw new RaftStartException(
-                    RaftStartFailure.DirectoryInUse, $"The Raft directory {path} (raft.data_dir) is used by another process: {e.Message}", e);
+                    RaftStartFailure.DirectoryInUse, $"The Raft directory {path} (raft.data_dir) is used by another "
+                        + $"process ({ErrorText.Of(e)}). Stop the other agent, or give each node its own directory.", e);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new RaftStartException(
-                RaftStartFailure.DirectoryUnusable, $"The Raft directory {path} (raft.data_dir) cannot be used: {e.Message}", e);
+                RaftStartFailure.DirectoryUnusable, $"The Raft directory {path} (raft.data_dir) cannot be used: {ErrorText.Of(e)}", e);
         }
     }
 
@@ -84,12 +85,14 @@ internal sealed class NodeDirectory : IDisposable
             var hasLog = LogRecovery.HasFiles(Files);
             if (meta is null && hasLog)
             {
-                throw new LogDamagedException($"{Path.Combine(Files.Path, NodeMeta.FileName)} is missing, but there is a log.");
+                throw new LogDamagedException($"{Path.Combine(Files.Path, NodeMeta.FileName)} is missing, although the "
+                    + "directory contains a Raft log.");
             }
 
             if (meta is { HasLog: true } && !hasLog)
             {
-                throw new LogDamagedException($"The log in {Files.Path} is missing: this node is a member of a group and has lost what it acknowledged.");
+                throw new LogDamagedException($"The Raft log in {Files.Path} is missing, although this node is a member "
+                    + "of a Raft group.");
             }
         }
         catch (LogDamagedException e)
@@ -122,10 +125,10 @@ internal sealed class NodeDirectory : IDisposable
         {
             throw new RaftStartException(
                 RaftStartFailure.IdentityMismatch,
-                $"The Raft directory {Files.Path} belongs to the node {known}, but this node's name is {name}. Give it its former name back; or, to rename "
-                + $"it, run"
-                + $" `patroni-raft raft remove {known}` on another node, move the Raft directory away, start this node with raft.join, and run `patroni-raft "
-                    + $"raft add` for its address there.");
+                $"The Raft directory {Files.Path} belongs to the node {known}, but this node's name is {name}. Restore "
+                    + $"the previous name. To rename the node instead, run `patroni-raft raft remove {known}` on another "
+                    + "node, move the Raft directory away, start this node with raft.join, and run `patroni-raft raft "
+                    + "add` with its address on the other node.");
         }
     }
 
@@ -172,7 +175,8 @@ internal sealed class NodeDirectory : IDisposable
         {
             throw new RaftStartException(
                 RaftStartFailure.DirectoryUnusable,
-                $"Files in {Files.Path} (raft.data_dir) belong to root now ({e.Message}). Give them to the user of the agent before you start it.", e);
+                $"Files in {Files.Path} (raft.data_dir) now belong to root ({ErrorText.Of(e)}). Change their owner to the "
+                    + "agent's user before you start the agent.", e);
         }
     }
 

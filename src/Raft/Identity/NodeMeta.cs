@@ -34,7 +34,7 @@ internal sealed record NodeMeta(Guid Incarnation, EndPoint Self, bool HasLog, Gr
         }
         catch (Exception e) when (e is InvalidDataException or FormatException)
         {
-            throw new LogDamagedException($"{Path.Combine(directory.Path, FileName)} cannot be read: {e.Message}.");
+            throw new LogDamagedException($"{Path.Combine(directory.Path, FileName)} cannot be read: {ErrorText.Of(e)}.");
         }
     }
 
@@ -66,18 +66,18 @@ internal sealed record NodeMeta(Guid Incarnation, EndPoint Self, bool HasLog, Gr
         var reader = new ByteReader(file);
         if (!reader.Take(8).SequenceEqual(Magic))
         {
-            throw new InvalidDataException("it does not begin like a meta file");
+            throw new InvalidDataException("the file is not a Raft metadata file");
         }
 
         if (reader.Int32() is var version && version != Version)
         {
-            throw new InvalidDataException($"it has format version {version}; this program reads version {Version}");
+            throw new InvalidDataException($"the file has format version {version}, but this agent reads version {Version}");
         }
 
         var checksum = reader.UInt32();
         if (Crc32C.Compute(file[^reader.Remaining..]) != checksum)
         {
-            throw new InvalidDataException("its checksum is wrong");
+            throw new InvalidDataException("the checksum is wrong");
         }
 
         var incarnation = new Guid(reader.Take(16));

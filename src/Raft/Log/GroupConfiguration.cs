@@ -50,7 +50,7 @@ internal sealed class GroupConfiguration : IClusterConfiguration<EndPoint>
         var reader = new ByteReader(bytes);
         if (reader.Byte() != Version)
         {
-            throw new InvalidDataException("A member list of a later version.");
+            throw new InvalidDataException("The Raft member list was written by a newer version. Upgrade this node.");
         }
 
         var count = reader.Int32();

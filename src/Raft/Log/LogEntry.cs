@@ -76,7 +76,7 @@ internal readonly record struct LogEntry(long Term, EntryKind Kind, ReadOnlyMemo
             null => EntryKind.NoOp,
             (int)EntryKind.Command => EntryKind.Command,
             (int)EntryKind.Identity => EntryKind.Identity,
-            { } other => throw new LogRefusedException($"An entry of kind {other} was received; this version does not know it. Upgrade this node."),
+            { } other => throw new LogRefusedException($"Received a Raft log entry of unknown kind {other}. Upgrade this node."),
         };
     }
 }

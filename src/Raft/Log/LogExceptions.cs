@@ -7,6 +7,7 @@ internal sealed class LogRefusedException(string message) : InvalidOperationExce
 internal sealed class LogDamagedException(string message) : IOException(message + Advice)
 {
     private const string Advice =
-        " This node does not start with a log that it cannot trust. If the other members have a quorum: remove this member from the group,"
-        + " empty its Raft directory and let it join again. If not: restore the directory from this very node, or see docs/raft-log.md.";
+        " The agent cannot start with a damaged Raft log. If the other members have a quorum, remove this member with "
+            + "`patroni-raft raft remove`, empty its Raft directory and join again with raft.join. Otherwise, see the "
+            + "recovery from a lost quorum in docs/membership.md.";
 }

@@ -26,7 +26,7 @@ internal static class LogRecovery
         var sequences = names.Select(SegmentHeader.SequenceOf).OfType<long>().ToList();
         if (sequences.Count == 0)
         {
-            throw new LogDamagedException($"There is no log segment in {directory.Path}, although it holds other files of a log.");
+            throw new LogDamagedException($"{directory.Path} contains Raft files but no Raft log segment.");
         }
 
         var name = SegmentHeader.NameOf(sequences.Max());
@@ -43,7 +43,8 @@ internal static class LogRecovery
         var end = Scan(bytes, start, path, replay);
         if (tail.LastIndex < header.SnapshotIndex)
         {
-            throw new LogDamagedException($"Log segment {path} ends at index {tail.LastIndex}, before its snapshot {header.SnapshotIndex}.");
+            throw new LogDamagedException($"Raft log segment {path} ends at index {tail.LastIndex}, before its snapshot "
+                + $"{header.SnapshotIndex}.");
         }
 
         // First of all, because they may fill the disk.
@@ -67,7 +68,7 @@ internal static class LogRecovery
         }
         catch (Exception e) when (e is InvalidDataException or FormatException)
         {
-            throw new LogDamagedException($"Log segment {path} cannot be read at offset 0: {e.Message}.");
+            throw new LogDamagedException($"Raft log segment {path} cannot be read at offset 0: {ErrorText.Of(e)}.");
         }
     }
 
@@ -89,7 +90,7 @@ internal static class LogRecovery
             }
             catch (Exception e) when (e is InvalidDataException or FormatException)
             {
-                throw new LogDamagedException($"Log segment {path} cannot be read at offset {position}: {e.Message}.");
+                throw new LogDamagedException($"Raft log segment {path} cannot be read at offset {position}: {ErrorText.Of(e)}.");
             }
 
             position += RecordCodec.FrameHeaderBytes + body.Length;
@@ -113,7 +114,8 @@ internal static class LogRecovery
             var candidate = from + found;
             if (!RecordCodec.TryReadFrame(bytes, candidate).IsEmpty)
             {
-                throw new LogDamagedException($"Log segment {path} is damaged at offset {bad}: sound records follow at offset {candidate}.");
+                throw new LogDamagedException($"Raft log segment {path} is damaged at offset {bad}: valid records follow "
+                    + $"at offset {candidate}.");
             }
 
             from = candidate + 1;

@@ -17,7 +17,7 @@ internal sealed class LogReplay(LogTail tail, TermState term)
         if (entry.Term < Tail.TermAt(index - 1) || entry.Term > Term.Term)
         {
             throw new InvalidDataException(
-                $"entry {index} has term {entry.Term}, which does not fit between that of its predecessor and the current term {Term.Term}");
+                $"entry {index} has term {entry.Term}, which is not between the previous entry's term and the current term {Term.Term}");
         }
 
         if (!Enum.IsDefined(entry.Kind))

@@ -193,7 +193,7 @@ internal sealed partial class LogStore : IAsyncDisposable
         catch (Exception e)
         {
             // Handing the failure to the writer thread keeps one place where the log stops.
-            _ = Enqueue<bool>(_ => throw new IOException($"Writing a snapshot failed: {e.Message}", e));
+            _ = Enqueue<bool>(_ => throw new IOException($"Writing a Raft snapshot failed: {ErrorText.Of(e)}", e));
             throw;
         }
     });
@@ -216,8 +216,8 @@ internal sealed partial class LogStore : IAsyncDisposable
     }
 
     private RaftStoppedException Refusal() => failure is null
-        ? new RaftStoppedException("The log is closed.")
-        : new RaftStoppedException($"The log in {directory.Path} has stopped: {failure.Message}", failure);
+        ? new RaftStoppedException("The Raft log is closed.")
+        : new RaftStoppedException($"The Raft log in {directory.Path} has stopped: {ErrorText.Of(failure)}", failure);
 
     private void Run()
     {
@@ -305,7 +305,7 @@ internal sealed partial class LogStore : IAsyncDisposable
         }
         catch (Exception e)
         {
-            operation.Fail(new RaftStoppedException($"The log in {directory.Path} has stopped: {e.Message}", e));
+            operation.Fail(new RaftStoppedException($"The Raft log in {directory.Path} has stopped: {ErrorText.Of(e)}", e));
             throw;
         }
     }

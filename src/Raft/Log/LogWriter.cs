@@ -63,13 +63,13 @@ internal sealed class LogWriter : IDisposable
     {
         if (entry.Term != State.Term)
         {
-            throw new LogRefusedException($"An own entry of term {entry.Term} is refused in term {State.Term}.");
+            throw new LogRefusedException($"Cannot append a local entry of term {entry.Term} in term {State.Term}.");
         }
 
         var opens = entry.Kind is EntryKind.NoOp && openedTerm != entry.Term;
         if (opens ? State.VotedFor != Self : openedTerm != entry.Term)
         {
-            throw new LogRefusedException($"An own entry is refused: this node did not open term {entry.Term}.");
+            throw new LogRefusedException($"Cannot append a local entry: this node is not the Raft leader of term {entry.Term}.");
         }
 
         if (entry.Kind is EntryKind.Configuration)
@@ -238,8 +238,8 @@ internal sealed class LogWriter : IDisposable
             if (committed && held is { } term && term != entries[i].Term)
             {
                 throw new LogRefusedException(
-                    $"A leader wants to replace the committed entry {index} of term {term} by one of term {entries[i].Term}: it belongs to another group, or "
-                        + $"its log was lost.");
+                    $"A Raft leader tried to replace the committed entry {index} of term {term} with an entry of term "
+                        + $"{entries[i].Term}. That node belongs to another group or has lost its Raft log.");
             }
 
             if (!committed && held != entries[i].Term)

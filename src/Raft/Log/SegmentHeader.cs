@@ -62,12 +62,12 @@ internal sealed record SegmentHeader(
         var prefix = new ByteReader(file);
         if (file.Length < PrefixBytes || !prefix.Take(8).SequenceEqual(Magic))
         {
-            throw new InvalidDataException("it does not begin like a log segment");
+            throw new InvalidDataException("the file is not a Raft log segment");
         }
 
         if (prefix.Int32() is var version && version != Version)
         {
-            throw new InvalidDataException($"it has format version {version}; this program reads version {Version}");
+            throw new InvalidDataException($"the file has format version {version}, but this agent reads version {Version}");
         }
 
         var length = prefix.Int32();
@@ -75,7 +75,7 @@ internal sealed record SegmentHeader(
         var body = prefix.Take(length);
         if (Crc32C.Compute(body) != checksum)
         {
-            throw new InvalidDataException("the checksum of its header is wrong");
+            throw new InvalidDataException("the header checksum is wrong");
         }
 
         var reader = new ByteReader(body);

@@ -40,7 +40,7 @@ internal static class SnapshotFile
         var path = Path.Combine(directory.Path, NameOf(index));
         if (!directory.Exists(NameOf(index)))
         {
-            throw new LogDamagedException($"Snapshot {path} is missing, but the log stands on it.");
+            throw new LogDamagedException($"Snapshot {path} is missing, but the Raft log depends on it.");
         }
 
         var bytes = directory.ReadAll(NameOf(index));
@@ -52,7 +52,7 @@ internal static class SnapshotFile
 
         if (BinaryPrimitives.ReadInt32LittleEndian(bytes.AsSpan(8)) is var version && version != Version)
         {
-            throw new LogDamagedException($"Snapshot {path} has format version {version}; this program reads version {Version}.");
+            throw new LogDamagedException($"Snapshot {path} has format version {version}, but this agent reads version {Version}.");
         }
 
         if (BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(12)) != index
@@ -90,7 +90,7 @@ internal sealed record SnapshotContent(long ConfigurationIndex, GroupConfigurati
         var reader = new ByteReader(bytes);
         if (reader.Byte() is var version && version != Version)
         {
-            throw new InvalidDataException($"The snapshot's content has version {version}; this program reads version {Version}.");
+            throw new InvalidDataException($"The snapshot's content has version {version}, but this agent reads version {Version}.");
         }
 
         return new SnapshotContent(reader.Int64(), GroupConfiguration.Decode(reader.Block()), reader.Identity(), reader.Block().ToArray());

@@ -23,6 +23,6 @@ internal sealed record SnapshotReference(EndPoint Holder)
         var reader = new ByteReader(bytes);
         return reader.Byte() == Version
             ? new SnapshotReference(RaftAddress.Parse(reader.Text()))
-            : throw new LogRefusedException("The leader offers a snapshot in a way that this version does not know. Upgrade this node.");
+            : throw new LogRefusedException("The Raft leader sent a snapshot in an unknown format. Upgrade this node.");
     }
 }

@@ -84,7 +84,7 @@ internal sealed class Applier : IAsyncDisposable
 
             if (closing)
             {
-                return Task.FromException(new RaftStoppedException("The node has stopped."));
+                return Task.FromException(new RaftStoppedException("Raft has stopped on this node."));
             }
 
             waiting.Enqueue(completion, index);
@@ -103,7 +103,7 @@ internal sealed class Applier : IAsyncDisposable
         }
 
         await snapshotting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        FailWaiting(new RaftStoppedException("The node has stopped."));
+        FailWaiting(new RaftStoppedException("Raft has stopped on this node."));
         stopped.TrySetResult();
     }
 
@@ -122,8 +122,8 @@ internal sealed class Applier : IAsyncDisposable
         {
             closing = true;
             var error = new RaftStoppedException(
-                $"Log entry {AppliedIndex + 1} cannot be applied on this node: {e.Message}. It stopped rather than skip it; upgrade it if the others run a "
-                    + $"later version.", e);
+                $"Raft log entry {AppliedIndex + 1} cannot be applied on this node: {ErrorText.Of(e)}. The agent stops, because "
+                    + "entries must not be skipped. Upgrade this node if the other members run a newer version.", e);
             stopped.TrySetException(error);
             _ = stopped.Task.Exception;
             FailWaiting(error);
@@ -202,7 +202,8 @@ internal sealed class Applier : IAsyncDisposable
         identity = value;
         if (value.IsKnown && !identityChanged(value))
         {
-            throw new InvalidDataException($"the log belongs to group {value.ClusterId}, generation {value.Generation}, but this directory to another one");
+            throw new InvalidDataException($"the Raft log belongs to group {value.ClusterId}, generation "
+                + $"{value.Generation}, but the Raft directory belongs to a different group or generation");
         }
     }
 

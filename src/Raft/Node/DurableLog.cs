@@ -167,7 +167,7 @@ internal sealed class DurableLog(
             : answer;
     }
 
-    private LogStore Open() => closed ? throw new LogRefusedException("This consensus has stopped.") : store;
+    private LogStore Open() => closed ? throw new LogRefusedException("Raft has stopped on this node.") : store;
 
     private ClusterMemberId InLog(in ClusterMemberId id) => id == alias ? own : id;
 

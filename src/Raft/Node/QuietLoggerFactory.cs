@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 
 namespace Patroni.Raft.Raft.Node;
@@ -43,8 +44,10 @@ internal sealed class QuietLoggerFactory(ILoggerFactory inner) : ILoggerFactory
             }
 
             // A stack trace of a refused connection tells nothing; its message does.
-            var shown = logLevel < LogLevel.Error ? null : exception;
-            inner.Log(logLevel, eventId, state, shown, formatter);
+            var isExpected = exception is IOException or SocketException or TimeoutException or OperationCanceledException;
+            var shown = logLevel < LogLevel.Error || isExpected ? null : exception;
+            var cause = exception is not null && shown is null ? $": {ErrorText.Of(exception)}" : "";
+            inner.Log(logLevel, eventId, state, shown, (values, error) => $"Raft: {formatter(values, error)}{cause}");
         }
 
         private bool IsRepeated(int eventId, string text)

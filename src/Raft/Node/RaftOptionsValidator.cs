@@ -14,18 +14,20 @@ internal static class RaftOptionsValidator
         if (options.Security is RaftSecurity.Open && !RaftAddress.IsLoopback(options.BindEndPoint))
         {
             throw Refuse(
-                $"raft.bind_addr {options.BindEndPoint} is reachable from other machines, but the Raft port would be unprotected: set raft.password"
-                + " (`patroni-raft raft password` prints a good one) or raft.tls, or listen on 127.0.0.1.");
+                $"raft.bind_addr {options.BindEndPoint} is reachable from other machines, but the Raft port would be "
+                    + "unprotected: set raft.password (generate one with `patroni-raft raft password`) or raft.tls, or "
+                    + "listen on 127.0.0.1.");
         }
 
         if (options.SharesApiPort && (options.Security is RaftSecurity.Open || !options.Transports[0].BeginsWithHttp))
         {
-            throw Refuse("raft.self_addr is the address of the REST API: that needs raft.transport: http, and raft.password or raft.tls.");
+            throw Refuse("raft.self_addr is the address of the REST API. A shared port needs raft.transport: http, and "
+                + "raft.password or raft.tls.");
         }
 
         if (options.Security is RaftSecurity.SharedPassword { Secret.Length: < 12 })
         {
-            throw Refuse("raft.password is shorter than 12 characters: `patroni-raft raft password` prints a good one.");
+            throw Refuse("raft.password is shorter than 12 characters. Generate a password with `patroni-raft raft password`.");
         }
 
         if (options.ElectionTimeoutLower < LowestElectionTimeout || options.ElectionTimeoutUpper <= options.ElectionTimeoutLower)
@@ -46,8 +48,8 @@ internal static class RaftOptionsValidator
         if (!options.InitialMembers.Contains(options.SelfEndPoint))
         {
             throw Refuse(
-                $"raft.self_addr {RaftAddress.Format(options.SelfEndPoint)} is not among the initial members: a further node of an existing group needs "
-                    + $"raft.join.");
+                $"raft.self_addr {RaftAddress.Format(options.SelfEndPoint)} is not among the initial members. To add this "
+                    + "node to an existing Raft group, set raft.join.");
         }
     }
 

@@ -58,7 +58,8 @@ internal sealed class PeerTls : IDisposable
         {
             throw new RaftStartException(
                 RaftStartFailure.Configuration,
-                $"raft.tls: certificate {files.CertificateFile} is not of an authority in {files.CaFile}, and the other nodes would refuse it");
+                $"raft.tls: certificate {files.CertificateFile} cannot be verified with the CA in {files.CaFile}, so the "
+                    + "other nodes would reject it; correct raft.tls.certfile or raft.tls.cafile");
         }
 
         // Whoever shakes hands at this moment does so with the one before: it is left to the finalizer.
@@ -157,7 +158,8 @@ internal sealed class PeerTls : IDisposable
         {
             throw new RaftStartException(
                 RaftStartFailure.Configuration,
-                $"raft.tls: certificate {files.CertificateFile}, key {files.KeyFile} or authority {files.CaFile} cannot be used: {e.Message}",
+                $"raft.tls: certificate {files.CertificateFile}, key {files.KeyFile} or CA file {files.CaFile} cannot be "
+                    + $"used: {ErrorText.Of(e)}",
                 e);
         }
     }

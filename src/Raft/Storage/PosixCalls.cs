@@ -46,7 +46,7 @@ internal static unsafe partial class PosixCalls
         {
             if (Marshal.GetLastPInvokeError() != Interrupted)
             {
-                throw new IOException($"fdatasync of the log failed: {Marshal.GetLastPInvokeErrorMessage()}");
+                throw new IOException($"fdatasync of the Raft log failed: {Marshal.GetLastPInvokeErrorMessage()}");
             }
         }
     }

@@ -62,7 +62,7 @@ internal sealed record Hello(ConnectionPurpose Purpose, GroupIdentity Identity, 
         var reader = new ByteReader(bytes);
         if (!reader.Take(4).SequenceEqual(Magic))
         {
-            throw new InvalidDataException("The caller is not a node of this product.");
+            throw new InvalidDataException("The client is not a patroni-raft agent.");
         }
 
         return reader.Byte() == Version
@@ -94,14 +94,16 @@ internal sealed record Hello(ConnectionPurpose Purpose, GroupIdentity Identity, 
         var peer = RaftAddress.Format(from);
         throw new HandshakeRefusedException(answer, answer switch
         {
-            HandshakeAnswer.OtherGroup => $"{peer} belongs to another group ({theirs.ClusterId}; this node: {own.ClusterId}).",
+            HandshakeAnswer.OtherGroup => $"{peer} belongs to another Raft group ({theirs.ClusterId}; this node: "
+                + $"{own.ClusterId}). Check the Raft addresses.",
             HandshakeAnswer.OtherGeneration =>
-                $"{peer} is of generation {theirs.Generation}, this node of {own.Generation}: one of them was left behind by force-new-cluster and must be "
-                    + $"emptied and joined again.",
+                $"{peer} has Raft generation {theirs.Generation}, but this node has {own.Generation}. force-new-cluster "
+                    + "excluded the node with the lower generation: empty its Raft directory and join it again.",
             HandshakeAnswer.OtherTransport =>
-                $"{peer} runs the consensus over {((ConnectionPurpose)reader.Byte() is ConnectionPurpose.Http ? "http" : "tcp")}, this node over the other "
-                    + $"transport: raft.transport must be the same on all nodes.",
-            HandshakeAnswer.OtherVersion => $"{peer} speaks another version of the Raft handshake.",
+                $"{peer} uses the transport "
+                    + $"{((ConnectionPurpose)reader.Byte() is ConnectionPurpose.Http ? "http" : "tcp")}, but this node "
+                    + "does not: raft.transport must be the same on all nodes.",
+            HandshakeAnswer.OtherVersion => $"{peer} uses a different version of the Raft handshake. Upgrade the older agent.",
             _ => $"{peer} is not ready yet.",
         });
     }

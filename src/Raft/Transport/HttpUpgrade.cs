@@ -47,13 +47,13 @@ internal static class HttpUpgrade
         var why = status.Split(' ') switch
         {
             [_, "101", ..] => null,
-            [_, "426", ..] => $"a proxy between the nodes does not pass \"Upgrade: {Protocol}\" on",
-            [_, "421", ..] => "a proxy between the nodes sent the request on a connection that others had used, and is told to close that one",
-            _ => "its raft.self_addr leads elsewhere, or to the REST API of a node with raft.transport: tcp",
+            [_, "426", ..] => $"a proxy between the nodes does not forward \"Upgrade: {Protocol}\"",
+            [_, "421", ..] => "a proxy between the nodes reused a connection, but Raft needs a new connection",
+            _ => "its raft.self_addr points to another service, or to the REST API of a node with raft.transport: tcp",
         };
         if (why is not null)
         {
-            throw new IOException($"{name} answered \"{status}\" to a node of the group: {why}.");
+            throw new IOException($"{name} answered \"{status}\" to a Raft connection: {why}.");
         }
     }
 
@@ -65,7 +65,8 @@ internal static class HttpUpgrade
         await stream.FlushAsync(cancellation);
         if (!isAsked)
         {
-            throw new InvalidDataException($"the request for {Path} came without \"Upgrade: {Protocol}\", which a proxy between the nodes must pass on");
+            throw new InvalidDataException($"the request for {Path} came without \"Upgrade: {Protocol}\", which a proxy "
+                + "between the nodes must forward");
         }
     }
 
@@ -93,6 +94,6 @@ internal static class HttpUpgrade
             }
         }
 
-        throw new InvalidDataException("The head of an HTTP message does not end.");
+        throw new InvalidDataException("The HTTP headers are too long.");
     }
 }

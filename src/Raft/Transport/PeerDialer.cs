@@ -101,13 +101,15 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
             {
                 // A node that is just ending hangs up as well: no proof that it is a stranger.
                 throw new IOException(
-                    $"it hung up when it had seen the certificate of {RaftAddress.Format(self)}. If it does so again, its raft.tls.cafile is not the "
-                        + "authority of that certificate (raft.tls.certfile), or the certificate has expired.",
+                    $"the peer closed the connection after receiving the certificate of {RaftAddress.Format(self)}. If "
+                        + "this repeats, check that the certificate (raft.tls.certfile) has not expired and is signed by "
+                        + "the CA in the peer's raft.tls.cafile.",
                     e);
             }
 
             throw new IOException(
-                $"{RaftAddress.Format(peer)} hung up on this node's certificate (raft.tls.certfile), which is not of the authority in raft.tls.cafile.",
+                $"{RaftAddress.Format(peer)} rejected this node's certificate (raft.tls.certfile), which is not signed by "
+                    + "the CA in raft.tls.cafile.",
                 new AuthenticationException(e.Message, e));
         }
     }

@@ -61,7 +61,8 @@ internal sealed partial class PeerListener : IAsyncDisposable
             socket.Dispose();
             throw new RaftStartException(
                 e.SocketErrorCode is SocketError.AddressAlreadyInUse ? RaftStartFailure.AddressInUse : RaftStartFailure.Configuration,
-                $"The Raft port {address} cannot be opened: {e.Message}. Is another node with this address (raft.bind_addr or raft.self_addr) running?",
+                $"The Raft port {address} cannot be opened: {ErrorText.Of(e)}. Check raft.bind_addr and raft.self_addr, and "
+                    + "whether another process uses the port.",
                 e);
         }
 
@@ -113,7 +114,7 @@ internal sealed partial class PeerListener : IAsyncDisposable
             catch (SocketException e)
             {
                 // Out of descriptors, or the caller was gone already: go on, but not in a spin.
-                LogAcceptFailed(logger, e.Message);
+                LogAcceptFailed(logger, ErrorText.Of(e));
                 await Task.Delay(100, CancellationToken.None);
             }
         }
@@ -194,9 +195,10 @@ internal sealed partial class PeerListener : IAsyncDisposable
             await Hello.AnswerAsync(stream, answer, identity(), consensus.Purpose, timeout.Token);
             if (hello is null || answer is not HandshakeAnswer.Accepted)
             {
-                if (handshakes.IsToBeTold(caller))
+                // Agents never start at the same instant. A peer that calls too early retries.
+                if (answer is not HandshakeAnswer.NotReady && handshakes.IsToBeTold(caller))
                 {
-                    LogRefused(logger, caller.Address, answer);
+                    LogRefused(logger, caller.Address, Describe(answer));
                 }
 
                 return;
@@ -212,7 +214,7 @@ internal sealed partial class PeerListener : IAsyncDisposable
             if (!isKnown && !stopping.IsCancellationRequested && e is not OperationCanceledException and not EndOfStreamException
                 && handshakes.IsToBeTold(caller))
             {
-                LogHandshakeFailed(logger, caller.Address, tls?.Setting ?? "raft.password", e.Message);
+                LogHandshakeFailed(logger, caller.Address, tls?.Setting ?? "raft.password", ErrorText.Of(e));
             }
         }
         finally
@@ -221,6 +223,15 @@ internal sealed partial class PeerListener : IAsyncDisposable
             stream.Dispose();
         }
     }
+
+    private static string Describe(HandshakeAnswer refusal) => refusal switch
+    {
+        HandshakeAnswer.OtherGroup => "that node belongs to another Raft group; check its Raft addresses",
+        HandshakeAnswer.OtherGeneration =>
+            "force-new-cluster excluded one of the two nodes; empty the excluded node's Raft directory and join it again",
+        HandshakeAnswer.OtherTransport => "that node uses another transport; raft.transport must be the same on all nodes",
+        _ => "that node uses a different version of the Raft handshake; upgrade the older agent",
+    };
 
     private HandshakeAnswer Judge(Hello? hello)
     {
@@ -267,10 +278,11 @@ internal sealed partial class PeerListener : IAsyncDisposable
     private static partial void LogAcceptFailed(ILogger logger, string error);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "A Raft connection from {Address} was refused: {Answer}")]
-    private static partial void LogRefused(ILogger logger, IPAddress address, HandshakeAnswer answer);
+    private static partial void LogRefused(ILogger logger, IPAddress address, string answer);
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message = "A Raft connection from {Address} failed before it was established (another {Setting}, or not a node?): {Error}")]
+        Message = "A Raft connection from {Address} failed during the handshake: {Error}. If that host is a member, "
+            + "check its {Setting}")]
     private static partial void LogHandshakeFailed(ILogger logger, IPAddress address, string setting, string error);
 
     private sealed class Aborting(ConnectionContext connection) : IDisposable

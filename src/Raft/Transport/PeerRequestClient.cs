@@ -173,7 +173,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
             || (e is OperationCanceledException && !cancellation.IsCancellationRequested))
         {
             links.TryRemove(new KeyValuePair<EndPoint, Lazy<Task<Link>>>(peer, lazy));
-            throw e as IOException ?? new IOException($"{RaftAddress.Format(peer)}: {e.Message}", e);
+            throw e as IOException ?? new IOException($"{RaftAddress.Format(peer)}: {ErrorText.Of(e)}", e);
         }
     }
 
@@ -226,7 +226,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
 
                 if (broken)
                 {
-                    throw new IOException("The connection broke.");
+                    throw new IOException("The Raft connection was lost.");
                 }
 
                 return await completion.Task.WaitAsync(cancellation);
@@ -259,7 +259,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
                 stream.Dispose();
                 foreach (var completion in waiting.Values)
                 {
-                    completion.TrySetException(new IOException("The connection broke.", e));
+                    completion.TrySetException(new IOException("The Raft connection was lost.", e));
                 }
             }
         }

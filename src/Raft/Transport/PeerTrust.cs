@@ -52,11 +52,11 @@ internal static class PeerTrust
     /// <summary>Why a node could not be asked, in one sentence for the operator: the setting that differs, or that it does not answer.</summary>
     public static string WhyUnanswered(EndPoint peer, EndPoint self, RaftSecurity own, Exception error) => IsStranger(error)
         ? Difference($"{RaftAddress.Format(peer)} and {RaftAddress.Format(self)}", own)
-        : $"{RaftAddress.Format(peer)} does not answer on its Raft port: {error.Message}";
+        : $"{RaftAddress.Format(peer)} is unreachable on its Raft port: {ErrorText.Of(error)}";
 
     private static string Difference(string nodes, RaftSecurity own) => own is RaftSecurity.CertificateFiles files
-        ? $"{nodes} do not trust each other's certificates: raft.tls.cafile ({files.CaFile}) must be the authority of all nodes, and have signed "
-            + $"raft.tls.certfile ({files.CertificateFile})."
+        ? $"{nodes} do not trust each other's certificates: raft.tls.cafile ({files.CaFile}) must contain the CA that "
+            + $"signed raft.tls.certfile ({files.CertificateFile}) and the certificates of all other nodes."
         : $"{nodes} differ in raft.password or in scope: both must be the same on all nodes.";
 
     private static async Task<bool> IsStrangerAsync(EndPoint member, PeerRequestClient client, CancellationToken cancellation)

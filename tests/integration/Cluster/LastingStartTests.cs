@@ -106,15 +106,15 @@ public sealed class LastingStartTests
         bool triesStarts = (int)(await (await cluster.PrimaryAsync()).SqlAsync("SELECT current_setting('server_version_num')::int"))! >= 150_000;
         foreach ((JsonNode patch, string told) in new (JsonNode, string)[]
         {
-            (Parameter("session_preload_libraries", "no_such_library"), "parameters.session_preload_libraries: nobody could log in"),
+            (Parameter("session_preload_libraries", "no_such_library"), "parameters.session_preload_libraries: all logins would fail"),
             // There, and no library of PostgreSQL's.
-            (Parameter("session_preload_libraries", "/bin/true"), "parameters.session_preload_libraries: nobody could log in"),
+            (Parameter("session_preload_libraries", "/bin/true"), "parameters.session_preload_libraries: all logins would fail"),
             (Parameter("ssl_ca_file", "/nonexistent"), "parameters.ssl_ca_file: PostgreSQL would not start"),
             (Parameter("ssl_ciphers", "nonsense"), "parameters.ssl_ciphers: PostgreSQL would not start"),
             (Parameter("min_wal_size", "20MB"), "parameters.min_wal_size: PostgreSQL would not start"),
             (Section("parameters", new JsonObject { ["logging_collector"] = "on", ["log_directory"] = "/nonexistent/x" }),
                 "parameters.log_directory: PostgreSQL would not start"),
-            (Section("pg_hba", Lines([.. Rules, "host all app 127.0.0.1/32 md5 foo=bar"])), "'foo' is no option"),
+            (Section("pg_hba", Lines([.. Rules, "host all app 127.0.0.1/32 md5 foo=bar"])), "'foo' is not a valid option"),
             (Section("pg_ident", Lines("map system")), "postgresql.pg_ident: PostgreSQL cannot read the line 'map system'"),
         })
         {

@@ -29,7 +29,7 @@ public sealed class ActionExecutorTests
 
         Assert.NotNull(await RunAsync(local, remove, StateWith(primary, system + 1)));
         await primary.StopAsync(StopMode.Immediate);
-        Assert.Contains("does not answer", await RunAsync(local, remove, StateWith(primary, system)), StringComparison.Ordinal);
+        Assert.Contains("cannot connect to", await RunAsync(local, remove, StateWith(primary, system)), StringComparison.Ordinal);
         Assert.IsType<DirectoryState.Valid>(await DataDirectory.InspectAsync(standby.Settings));
 
         await primary.StartAsync(LaunchMode.Primary);

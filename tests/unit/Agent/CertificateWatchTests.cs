@@ -44,7 +44,7 @@ public sealed class CertificateWatchTests : IDisposable
         Write(certificate, "c");
         Look();
         Look();
-        Assert.Equal("they do not belong together; the former certificates stay in use", watch.Trouble);
+        Assert.Equal("they do not belong together; the previous certificates stay in use", watch.Trouble);
         refusal = null;
         Look();
         Assert.Empty(watch.Trouble);
@@ -66,6 +66,6 @@ public sealed class CertificateWatchTests : IDisposable
         DateTimeOffset end = Now.AddDays(left);
         watch.Add("restapi", static () => [], static () => null, () => new(end.AddDays(-days), end));
         watch.Review(Now);
-        Assert.Equal(isTold ? $"the certificates of restapi are good until {end:yyyy-MM-dd HH:mm} UTC: renew them" : "", watch.Trouble);
+        Assert.Equal(isTold ? $"the certificates of restapi are valid only until {end:yyyy-MM-dd HH:mm:ss} UTC: renew them" : "", watch.Trouble);
     }
 }

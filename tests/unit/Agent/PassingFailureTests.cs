@@ -39,7 +39,7 @@ public sealed class PassingFailureTests
     {
         Assert.Null((await ActionOutcome.OfAsync(static () => Task.FromResult(ActionOutcome.Ok))).Failure);
         Assert.Equal("Too many open files", (await ActionOutcome.OfAsync(static () => throw new IOException("Too many open files"))).Failure);
-        Assert.Equal("FormatException: no number",
+        Assert.Equal("internal error, please report it: FormatException: no number",
             (await ActionOutcome.OfAsync(static () => Task.FromException<ActionOutcome>(new FormatException("no number")))).Failure);
     }
 }

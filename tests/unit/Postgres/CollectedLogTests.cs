@@ -68,8 +68,9 @@ public sealed class CollectedLogTests : IDisposable
 
     [Theory]
     [InlineData("\"h\", port 5432 failed: FATAL:  no pg_hba.conf entry for replication connection from host \"h2\", user \"repl\", no encryption\n",
-        "no pg_hba.conf entry for replication connection from host \"h2\", user \"repl\", no encryption")]
-    [InlineData("\"\"h\"\" failed: FATAL:  password authentication failed for user \"\"repl\"\"\",,,,\n", "password authentication failed for user \"repl\"")]
+        "FATAL: no pg_hba.conf entry for replication connection from host \"h2\", user \"repl\", no encryption")]
+    [InlineData("\"\"h\"\" failed: FATAL:  password authentication failed for user \"\"repl\"\"\",,,,\n",
+        "FATAL: password authentication failed for user \"repl\"")]
     [InlineData("\\\"h\\\" failed: SSL error: certificate verify failed\",\"pid\":7}\n", "SSL error: certificate verify failed")]
     [InlineData("could not translate host name \"h\" to address: No such name\n", "could not translate host name \"h\" to address: No such name")]
     [InlineData("\"h\" failed: FATAL:  the database system is starting up\n", "")]

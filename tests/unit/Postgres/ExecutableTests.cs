@@ -16,9 +16,9 @@ public sealed class ExecutableTests : IDisposable
     [InlineData("#!/bin/sh\nexit 0\n", null)]
     [InlineData("#! /usr/bin/env sh\n", null)]
     [InlineData("#!/usr/bin/env -S sh -e\n", null)]
-    [InlineData("#!/bin/sh -e\r\nexit 0\r\n", "line ends of Windows")]
+    [InlineData("#!/bin/sh -e\r\nexit 0\r\n", "Windows line endings")]
     [InlineData("#!/nowhere/python3 -u\n", "/nowhere/python3 does not exist")]
-    [InlineData("#!/usr/bin/env no-such-python\n", "no-such-python, which is no program in PATH")]
+    [InlineData("#!/usr/bin/env no-such-python\n", "no-such-python, which was not found in PATH")]
     [InlineData("exit 0\n", "such as #!/bin/sh")]
     [InlineData("", "such as #!/bin/sh")]
     [InlineData("\u007fELF\0\0", null)]
@@ -54,7 +54,7 @@ public sealed class ExecutableTests : IDisposable
 
     [Fact]
     public async Task A_hook_that_does_not_end_is_killed() =>
-        Assert.Contains("did not end", await HookCommand.RunAsync("sleep 300", TimeSpan.FromMilliseconds(100), CancellationToken.None));
+        Assert.Contains("did not finish", await HookCommand.RunAsync("sleep 300", TimeSpan.FromMilliseconds(100), CancellationToken.None));
 
     [Theory]
     [InlineData(ProcessTable.ENOSYS, "Linux 5.4")]

@@ -59,7 +59,7 @@ public sealed class FormerFilesTests : IDisposable
         Assert.Contains("jit", Read("postgresql.auto.conf"));
         Assert.EndsWith("host app all all md5\n", Read("pg_hba.conf"));
         // PostgreSQL named nothing: most starts fail by what holds until the end.
-        Assert.Equal("shared_buffers = '4TB' of postgresql.auto.conf", Assert.Single(former.Obstacles).ToString());
+        Assert.Equal("shared_buffers = '4TB' in postgresql.auto.conf", Assert.Single(former.Obstacles).ToString());
         await files.KeepStartedAsync();
 
         Assert.True(files.TakeConfigured());

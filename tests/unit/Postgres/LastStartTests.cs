@@ -61,8 +61,8 @@ public sealed class LastStartTests : IDisposable
     {
         FormerStart former = new([new("archive_mode", null), new("hba_file", "/a"), new("port", "1", "/x/y.conf"), new("z.conf", "text", "/x/z.conf")],
             "FATAL:  no");
-        Assert.Equal("PostgreSQL did not start with the default of archive_mode, hba_file = '/a', port = '1' of y.conf, z.conf, and runs with what it had "
-            + "before: FATAL:  no", former.ToString());
+        Assert.Equal("PostgreSQL did not start with the default of archive_mode, hba_file = '/a', port = '1' in y.conf, z.conf, and runs with "
+            + "the previous settings instead: FATAL:  no", former.ToString());
     }
 
     [Theory]

@@ -33,28 +33,28 @@ public sealed class ParameterTrialTests : IDisposable
     [InlineData("LOG:  unrecognized configuration parameter \"work_men\" in file \"/x\" line 1",
         "work_men: PostgreSQL 15 has no parameter of this name; did you mean 'work_mem'?")]
     [InlineData("LOG:  unrecognized configuration parameter \"summarize_wal\" in file \"/x\" line 1",
-        "summarize_wal: PostgreSQL 15 has no parameter of this name; it came with version 17")]
+        "summarize_wal: PostgreSQL 15 has no parameter of this name; it was added in PostgreSQL 17")]
     [InlineData("LOG:  unrecognized configuration parameter \"output_plugin_libraries\" in file \"/x\" line 1",
-        "output_plugin_libraries: PostgreSQL 15 has no parameter of this name; a newer release of version 15 has it")]
+        "output_plugin_libraries: PostgreSQL 15 has no parameter of this name; it requires a newer minor release of PostgreSQL 15")]
     [InlineData("LOG:  unrecognized configuration parameter \"file_extend_method\" in file \"/x\" line 1",
-        "file_extend_method: PostgreSQL 15 has no parameter of this name; it came with version 16")]
+        "file_extend_method: PostgreSQL 15 has no parameter of this name; it was added in PostgreSQL 16")]
     [InlineData("LOG:  unrecognized configuration parameter \"stats_temp_directory\" in file \"/x\" line 1",
-        "stats_temp_directory: PostgreSQL 15 has no parameter of this name; version 15 removed it")]
+        "stats_temp_directory: PostgreSQL 15 has no parameter of this name; it was removed in PostgreSQL 15")]
     [InlineData("LOG:  unrecognized configuration parameter \"wal_keep_segmets\" in file \"/x\" line 1",
         "wal_keep_segmets: PostgreSQL 15 has no parameter of this name; did you mean 'wal_keep_segments'?")]
     [InlineData("LOG:  unrecognized configuration parameter \"triger_file\" in file \"/x\" line 1",
         "triger_file: PostgreSQL 15 has no parameter of this name; did you mean 'trigger_file'?")]
     [InlineData("LOG:  unrecognized configuration parameter \"sumarize_wal\" in file \"/x\" line 1",
-        "sumarize_wal: PostgreSQL 15 has no parameter of this name; did you mean 'summarize_wal'? But it came with version 17")]
+        "sumarize_wal: PostgreSQL 15 has no parameter of this name; did you mean 'summarize_wal'? But it was added in PostgreSQL 17")]
     [InlineData("LOG:  unrecognized configuration parameter \"max_wal\" in file \"/x\" line 1",
         "max_wal: PostgreSQL 15 has no parameter of this name; did you mean 'max_wal_size'?")]
     [InlineData("LOG:  1 kB is outside the valid range for parameter \"work_mem\" (64 .. 2147483647)",
-        "work_mem: 1 kB is out of range, which is from 64 kB to 2147483647 kB")]
+        "work_mem: 1 kB is outside the valid range of 64 kB to 2147483647 kB")]
     [InlineData("LOG:  1 kB is outside the valid range for parameter \"work_mem\" (64 kB .. 2147483647 kB)",
-        "work_mem: 1 kB is out of range, which is from 64 kB to 2147483647 kB")]
-    [InlineData("LOG:  -1 is outside the valid range for parameter \"geqo_effort\" (1 .. 10)", "geqo_effort: -1 is out of range, which is from 1 to 10")]
+        "work_mem: 1 kB is outside the valid range of 64 kB to 2147483647 kB")]
+    [InlineData("LOG:  -1 is outside the valid range for parameter \"geqo_effort\" (1 .. 10)", "geqo_effort: -1 is outside the valid range of 1 to 10")]
     [InlineData("LOG:  invalid value for parameter \"bytea_output\": \"foo\"\nHINT:  Available values: escape, hex.",
-        "bytea_output: \"foo\" is no value that PostgreSQL 15 takes for it (Available values: escape, hex)")]
+        "bytea_output: \"foo\" is not a valid value in PostgreSQL 15 (Available values: escape, hex)")]
     [InlineData("LOG:  parameter \"enable_seqscan\" requires a Boolean value", "enable_seqscan: it requires a Boolean value")]
     public void A_complaint_becomes_a_refusal_that_names_parameter_numbers_and_nearest_name(string output, string expected) =>
         Assert.Equal(expected, Assert.Single(ServerComplaints.Read(output + "\nFATAL:  configuration file \"/x\" contains errors\n", 15, Known)).ToString());
@@ -154,8 +154,8 @@ public sealed class ParameterTrialTests : IDisposable
                 "postgresql.base.conf line 4", "postgresql.base.conf line 6", "postgresql.base.conf line 7"],
             configuration.LeftOutLines.Select(line => Path.GetFileName(line.Split(": ")[0])).Order(StringComparer.Ordinal));
         Assert.Contains(configuration.LeftOutLines, line => line.Contains("did you mean 'work_mem'?"));
-        Assert.Contains(configuration.LeftOutLines, line => line.Contains("which cannot be read"));
-        Assert.Contains(configuration.LeftOutLines, line => line.Contains("quotes around the whole list"));
+        Assert.Contains(configuration.LeftOutLines, line => line.Contains("cannot be read ("));
+        Assert.Contains(configuration.LeftOutLines, line => line.Contains("quotes around the list"));
         string taken = string.Join('|',
             File.ReadAllLines(accepted).Concat(File.ReadAllLines(Path.Combine(data, "postgresql.auto.conf"))).Where(line => line[0] != '#'));
         Assert.Equal(

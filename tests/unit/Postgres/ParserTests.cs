@@ -67,7 +67,7 @@ public sealed class ParserTests
     public void Only_a_recovery_from_an_archive_is_told_to_look_at_its_restore_command()
     {
         Assert.Contains("restore_command", Bootstrap.WhyGivenUp(true, TimeSpan.FromHours(1)));
-        Assert.EndsWith("for 60 s (postgresql.pg_ctl_timeout)", Bootstrap.WhyGivenUp(false, TimeSpan.FromMinutes(1)));
+        Assert.EndsWith("for 60 s (postgresql.pg_ctl_timeout); see the PostgreSQL log", Bootstrap.WhyGivenUp(false, TimeSpan.FromMinutes(1)));
     }
 
     [Fact]

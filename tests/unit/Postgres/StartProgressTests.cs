@@ -23,7 +23,7 @@ public sealed class StartProgressTests
 
     [Theory]
     [InlineData("LOG:  x\n", "LOG:  x")]
-    [InlineData("", "it wrote nothing to its log (killed by signal 9)")]
+    [InlineData("", "the PostgreSQL log has no new entries (killed by signal 9)")]
     [InlineData("LOG:  syntax error in file \"/c\" line 3\nFATAL:  configuration file \"/c\" contains errors\n",
         "FATAL:  configuration file \"/c\" contains errors (LOG:  syntax error in file \"/c\" line 3)")]
     public void Without_one_the_last_line_has_to_do_and_of_a_file_the_mistake_is_told(string log, string why) =>

@@ -120,7 +120,7 @@ public sealed class HandshakeGateTests
         string password = await WhyUnansweredAsync(
             RaftSecurity.Password("correct horse batterz", "demo"), RaftSecurity.Password("correct horse battery", "demo"));
         Assert.Contains("raft.password", password, StringComparison.Ordinal);
-        Assert.DoesNotContain("does not answer", password, StringComparison.Ordinal);
+        Assert.DoesNotContain("is unreachable", password, StringComparison.Ordinal);
         string directory = Directory.CreateTempSubdirectory("raft-tls").FullName;
         try
         {
@@ -128,7 +128,7 @@ public sealed class HandshakeGateTests
             RaftSecurity own = Certificates(directory, "own", ours, ours);
             string authority = await WhyUnansweredAsync(Certificates(directory, "stranger", theirs, theirs), own);
             Assert.Contains($"raft.tls.cafile ({directory}/own-ca.crt)", authority, StringComparison.Ordinal);
-            Assert.DoesNotContain("does not answer", authority, StringComparison.Ordinal);
+            Assert.DoesNotContain("is unreachable", authority, StringComparison.Ordinal);
             // Its certificate is of our authority, but it judges ours by another one, and only hangs up.
             Assert.Contains("raft.tls.cafile", await WhyUnansweredAsync(Certificates(directory, "doubter", ours, theirs), own), StringComparison.Ordinal);
         }

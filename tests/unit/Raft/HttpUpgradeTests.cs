@@ -41,8 +41,8 @@ public sealed class HttpUpgradeTests
     }
 
     [Theory]
-    [InlineData("426 Upgrade Required", "does not pass \"Upgrade: patroni-raft\" on")]
-    [InlineData("421 Misdirected Request", "on a connection that others had used")]
+    [InlineData("426 Upgrade Required", "does not forward \"Upgrade: patroni-raft\"")]
+    [InlineData("421 Misdirected Request", "reused a connection")]
     [InlineData("200 OK", "raft.self_addr")]
     public async Task A_node_that_is_not_let_through_says_what_stands_between(string status, string told)
     {

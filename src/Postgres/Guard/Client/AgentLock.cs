@@ -29,6 +29,6 @@ public sealed class AgentLock(GuardFiles files)
     private static string Explain(string dataDir)
     {
         string who = OwnerFile.Read(dataDir) is { Released: false } sign && sign.BootId == BootClock.BootId ? $"the agent of {sign.Node}" : "another agent";
-        return $"{who} uses {dataDir} on this machine; give every node a data directory of its own";
+        return $"{who} already uses {dataDir} on this machine; give each node its own data directory";
     }
 }

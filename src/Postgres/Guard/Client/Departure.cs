@@ -23,20 +23,21 @@ public static class Departure
     /// <exception cref="UnauthorizedAccessException">They belong to another user.</exception>
     public static string? Leave(string dataDir, string configDir)
     {
-        if (AgentLock.WhoHas(dataDir) is not null) return "an agent runs beside this PostgreSQL; pause the cluster, then stop it";
+        if (AgentLock.WhoHas(dataDir) is not null) return "an agent is still running for this data directory; pause the "
+            + "cluster, then stop the agent";
         var files = new GuardFiles(dataDir);
         (GuardClient? guard, int? silent) = Find(files);
         using (guard)
         {
             if (guard is null && silent is null && InstanceLock.IsHeld(dataDir))
-                return "a guard of this PostgreSQL runs, but it cannot be reached; ask once more, as the user who runs the agent";
-            if (silent is { } pid) return $"the guard, process {pid}, does not answer";
+                return "the guard of this data directory is running but unreachable; run the command again as the agent's user";
+            if (silent is { } pid) return $"the guard (process {pid}) does not respond";
             HeldLease? lease = guard is { Welcome: { IsArmed: true, Held: { } held } } ? held : new LeaseFile(files).Read();
             if (lease is { Unbounded: false } && lease.Permits(BootClock.NowMs) || guard is { Welcome.IsArmed: true } && lease is not { Unbounded: true })
-                return "the cluster was not paused when the agent ended: PostgreSQL is still fenced at the end of its lease; start the agent again, pause, "
-                    + "and stop it then";
+                return "the cluster was not paused when the agent exited, so the guard will kill PostgreSQL when the "
+                    + "lease expires; start the agent, pause the cluster, then stop the agent";
             guard?.Kill();
-            if (guard?.WaitClosed(GuardLimit) == false) return $"the guard, process {guard.Pid}, cannot be ended";
+            if (guard?.WaitClosed(GuardLimit) == false) return $"the guard (process {guard.Pid}) could not be stopped";
         }
 
         files.Remove();

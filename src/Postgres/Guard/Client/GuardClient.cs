@@ -64,7 +64,7 @@ internal sealed unsafe class GuardClient : IDisposable
         pending[id] = answer;
         byte[] bytes = GuardCodec.Encode(request with { Id = id });
         if (bytes.Length > GuardMessage.MaximumBytes) Fail(id, TooLong(bytes.Length));
-        else if (!Send(bytes) || closed.IsSet) Fail(id, "the guard is gone");
+        else if (!Send(bytes) || closed.IsSet) Fail(id, "the connection to the guard was lost");
         return answer.Task;
     }
 
@@ -98,8 +98,8 @@ internal sealed unsafe class GuardClient : IDisposable
 
     /// <summary>Only a launch can be: the environment of PostgreSQL is the agent's own.</summary>
     internal static string TooLong(int bytes) =>
-        $"the order to the guard is too long ({bytes} bytes, at most {GuardMessage.MaximumBytes}): the agent's environment is too large; take out what "
-            + "PostgreSQL does not need";
+        $"the request to the guard is too long ({bytes} bytes, at most {GuardMessage.MaximumBytes}): the agent's "
+            + "environment is too large; unset variables that PostgreSQL does not need";
 
     private bool Send(byte[] bytes)
     {
@@ -142,7 +142,7 @@ internal sealed unsafe class GuardClient : IDisposable
         closed.Set();
         // The socket of a guard that is just ending still takes connections: nobody waits for a word that cannot come any more.
         welcome.TrySetResult(null);
-        foreach (long id in pending.Keys) Fail(id, "the guard is gone");
+        foreach (long id in pending.Keys) Fail(id, "the connection to the guard was lost");
     }
 
     private void Fail(long id, string reason)

@@ -28,7 +28,7 @@ public sealed partial class GuardKeeper
             {
                 // With this thread the agent would end, and its fence with it, just while there is no guard. What was missing, memory or a thread, is asked
                 // for again.
-                Lose($"it cannot be started or spoken to: {error.Message}");
+                Lose($"cannot start or contact the guard: {ErrorText.Of(error)}");
             }
             disposing.Wait(RetryPause);
         }
@@ -54,7 +54,7 @@ public sealed partial class GuardKeeper
             Say(found);
         }
         connected.Set();
-        LogConnected(found.Pid, found.Welcome.IsArmed ? $"armed under epoch {found.Welcome.ArmedUnder}" : "not armed");
+        LogConnected(found.Pid, found.Welcome.IsArmed ? $"enforcing the lease of epoch {found.Welcome.ArmedUnder}" : "no lease to enforce yet");
         foreach (string note in found.Welcome.Notes) LogNote(note);
         TellReport(found.Welcome.Report);
         Changed?.Invoke();
@@ -64,7 +64,7 @@ public sealed partial class GuardKeeper
             LogSilent(found.Pid);
             found.Kill();
         }
-        Lose("it is gone");
+        Lose("the guard exited");
         if (disposing.IsSet) return;
         LogLost(found.Pid);
         Changed?.Invoke();
@@ -82,15 +82,15 @@ public sealed partial class GuardKeeper
         }
         found ??= silent is null ? StartNew() : null;
         if (found is null) return null;
-        if (found.Welcome.Version == 0) return Replace(found, "speaks another version of the protocol");
+        if (found.Welcome.Version == 0) return Replace(found, "uses a different protocol version");
         return WhyOutdated(found) is { } why ? Replace(found, why) : found;
     }
 
     /// <summary>One that this agent started is never replaced: its program may have been replaced on the disk, and the next would be the same.</summary>
     private string? WhyOutdated(GuardClient found) =>
         found.Pid == ownPid ? null
-        : found.Welcome.GuardVersion != version ? $"is of version {found.Welcome.GuardVersion}"
-        : HostNetwork.HasRights && !HostNetwork.HasRightsOf(found.Pid) ? "may not change addresses, as this agent may"
+        : found.Welcome.GuardVersion != version ? $"has version {found.Welcome.GuardVersion}"
+        : HostNetwork.HasRights && !HostNetwork.HasRightsOf(found.Pid) ? "lacks the capabilities to manage the virtual IP"
         : null;
 
     /// <summary>A guard of another version goes as soon as nothing runs; until then one that can be talked to stays.</summary>
@@ -105,7 +105,7 @@ public sealed partial class GuardKeeper
         else if (InstanceProcesses.Scan(files.DataDir).IsEmpty) found.Kill();
         else
         {
-            Complain($"the running guard (process {found.Pid}) {why}; PostgreSQL has to be stopped before it can be replaced");
+            Complain($"the running guard (process {found.Pid}) {why}; the agent can replace the guard only while PostgreSQL is stopped");
             found.Dispose();
             return null;
         }
@@ -151,15 +151,16 @@ public sealed partial class GuardKeeper
                 {
                     files.Follow();
                     if (BootClock.NowMs - missingSinceMs > ElsewhereMs)
-                        Complain($"another process guards {files.DataDir}, but not at {files.Socket}; it is waited for, because there must not be two");
+                        Complain($"another guard holds {files.DataDir} but does not listen at {files.Socket}; waiting for "
+                            + "that guard, because only one may run");
                 }
-                else Complain($"it ended with {child.Exited.Result}{(said.Length > 0 ? ": " + said : "")}");
+                else Complain($"the guard exited ({child.Exited.Result}){(said.Length > 0 ? ": " + said : "")}");
                 return null;
             }
         }
         if (disposing.IsSet) return null;
         child.KillGroup();
-        Complain($"it did not answer within {StartLimit.TotalSeconds:F0} s");
+        Complain($"the guard did not respond within {StartLimit.TotalSeconds:F0} s");
         return null;
     }
 
@@ -193,21 +194,22 @@ public sealed partial class GuardKeeper
         if (isNew) LogProblem(reason);
     }
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "The guard is process {Pid}, {State}")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Connected to the guard (process {Pid}): {State}")]
     private partial void LogConnected(int pid, string state);
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Text}")]
     private partial void LogSaid(string text);
-    [LoggerMessage(Level = LogLevel.Debug, Message = "The guard has less than it asked for: {Note}")]
+    [LoggerMessage(Level = LogLevel.Debug, Message = "The guard runs with reduced privileges: {Note}")]
     private partial void LogNote(string note);
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The guard (process {Pid}) is gone; another is started")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Lost the guard (process {Pid}). Starting a new guard")]
     private partial void LogLost(int pid);
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The guard (process {Pid}) does not answer and is killed")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The guard (process {Pid}) does not respond. Killing and replacing the guard")]
     private partial void LogSilent(int pid);
-    [LoggerMessage(Level = LogLevel.Information, Message = "The guard (process {Pid}) {Why} and is replaced")]
+    [LoggerMessage(Level = LogLevel.Information, Message = "Replacing the guard (process {Pid}), which {Why}")]
     private partial void LogReplaced(int pid, string why);
     [LoggerMessage(Level = LogLevel.Critical,
-        Message = "The guard fenced PostgreSQL under epoch {Epoch}: {Killed} processes killed within {Ms} ms, {Left} left ({Reason})")]
+        Message = "The guard fenced PostgreSQL to prevent split brain (epoch {Epoch}): {Killed} processes killed within "
+            + "{Ms} ms, {Left} still running ({Reason})")]
     private partial void LogReport(Epoch epoch, int killed, long ms, int left, string reason);
-    [LoggerMessage(Level = LogLevel.Error, Message = "There is no guard: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "The guard is unavailable: {Reason}")]
     private partial void LogProblem(string reason);
 }

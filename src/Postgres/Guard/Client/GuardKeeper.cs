@@ -33,7 +33,7 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
     private bool mayBeWritable;
     private long missingSinceMs = BootClock.NowMs;
     private int ownPid;
-    private string problem = "it is being started";
+    private string problem = "the guard is starting";
     private FenceFacts? fenced;
 
     /// <summary>Prepares; <see cref="Start"/> begins.</summary>
@@ -171,12 +171,13 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
     {
         GuardClient? asked;
         lock (gate) asked = client;
-        if (asked is null) return (true, $"there is no guard to hold them: {Problem}");
+        if (asked is null) return (true, $"the guard, which manages the virtual IP, is unavailable: {Problem}");
         // One of an earlier version stays as long as its PostgreSQL runs.
         if (asked.Welcome.Version < 3)
         {
             string version = asked.Welcome.GuardVersion;
-            return (true, $"the guard that runs is of version {version}, which holds no addresses; it is replaced when PostgreSQL is restarted");
+            return (true, $"the running guard has version {version}, which does not support virtual IPs; restart "
+                + "PostgreSQL to replace the guard");
         }
         try
         {
@@ -185,7 +186,7 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
         }
         catch (TimeoutException)
         {
-            return (false, "the guard did not answer in time");
+            return (false, "the guard did not respond in time");
         }
     }
 
@@ -238,7 +239,7 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
         lock (gate) client?.Dispose();
     }
 
-    private string Unanswered => $"the guard did not answer ({Problem})";
+    private string Unanswered => $"the guard did not respond ({Problem})";
 
     private GuardMessage.Done? Order(GuardMessage.Request request)
     {

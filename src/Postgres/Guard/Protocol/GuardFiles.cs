@@ -50,7 +50,7 @@ public sealed class GuardFiles
         {
             if (Move() is { } problem) return problem;
         }
-        if (!Libc.IsPrivateDirectory(directory)) return $"{directory} is not a directory of this user with mode 0700";
+        if (!Libc.IsPrivateDirectory(directory)) return $"{directory} must be a directory with mode 0700 that the agent's user owns";
         try
         {
             GuardPlaces.Sign(directory, DataDir);

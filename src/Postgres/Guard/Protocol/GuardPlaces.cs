@@ -55,10 +55,10 @@ internal static class GuardPlaces
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                problem = problem.Length == 0 ? error.Message : problem;
+                problem = problem.Length == 0 ? ErrorText.Of(error) : problem;
             }
         }
-        return (null, $"no directory for the lease file and the guard can be made: {problem}");
+        return (null, $"cannot create a directory for the lease file and the guard's socket: {problem}");
     }
 
     /// <summary>Makes the very directory; false when there is something that this user alone does not own.</summary>

@@ -51,12 +51,12 @@ public sealed class LeaseFile
             catch (DirectoryNotFoundException error)
             {
                 if (attempt == 0 && files.Prepare() is null) continue;
-                problem = error.Message;
+                problem = ErrorText.Of(error);
                 return true;
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
-                problem = error.Message;
+                problem = ErrorText.Of(error);
                 return IsAtMost(lease) || Discard();
             }
         }

@@ -66,7 +66,7 @@ internal sealed unsafe class GuardAddresses : IDisposable
     }
 
     /// <summary>Waits until what is up is what may be; why it is not, or null.</summary>
-    internal string? WhyNotSo(TimeSpan limit) => !Settle(limit) ? "the kernel has not changed the addresses yet" : problem.Length > 0 ? problem : null;
+    internal string? WhyNotSo(TimeSpan limit) => !Settle(limit) ? "the kernel has not applied the virtual IP change yet" : problem.Length > 0 ? problem : null;
 
     /// <summary>What may be up has changed.</summary>
     internal void Wake()
@@ -141,7 +141,7 @@ internal sealed unsafe class GuardAddresses : IDisposable
         }
         if (host.All() is not { } known)
         {
-            Complain("the kernel does not tell the addresses of this host");
+            Complain("cannot read the IP addresses of this host from the kernel");
             return BootClock.NowMs + RetryMs;
         }
         string trouble = "";
@@ -149,7 +149,7 @@ internal sealed unsafe class GuardAddresses : IDisposable
         long nextMs = long.MaxValue;
         bool isHeld = endMs > BootClock.NowMs;
         KnownInterface? link = isHeld && !list.Addresses.IsEmpty ? host.Find(list.Interface) : null;
-        if (isHeld && link is null && !list.Addresses.IsEmpty) trouble = $"there is no interface {list.Interface}";
+        if (isHeld && link is null && !list.Addresses.IsEmpty) trouble = $"there is no interface {list.Interface}; check vip.interface";
         foreach (VirtualAddress address in list.Addresses)
         {
             if (link is null) Remove(address, known, ref trouble);
@@ -190,10 +190,10 @@ internal sealed unsafe class GuardAddresses : IDisposable
             bool isLate = doneMs - now > EarlyMs;
             if (error != 0)
             {
-                trouble = $"{address.Address} cannot be set on {wanted.Interface}: {Why(error)}";
+                trouble = $"cannot add virtual IP {address.Address} to {wanted.Interface}: {Why(error)}";
                 return now + CheckMs;
             }
-            if (held.SetUntilMs == 0) say($"{address.Address} is on {wanted.Interface} of this node now");
+            if (held.SetUntilMs == 0) say($"Added virtual IP {address.Address} to interface {wanted.Interface}");
             held = held with { SetUntilMs = (isLate ? doneMs : now) + (term.Seconds * 1000L) };
             if (isLate) term = term with { NextMs = doneMs };
         }
@@ -206,7 +206,7 @@ internal sealed unsafe class GuardAddresses : IDisposable
         if (now >= held.TellMs)
         {
             int error = HostAddresses.Announce(link, address);
-            if (error != 0) trouble = $"the neighbours of this host cannot be told where {address.Address} is: {Why(error)}";
+            if (error != 0) trouble = $"cannot announce virtual IP {address.Address} to the network: {Why(error)}";
             held = held with { Told = held.Told + 1, TellMs = now + (held.Told + 1 < Announcements ? AnnounceAgainMs : AnnounceEveryMs) };
         }
         here[address] = held;
@@ -229,16 +229,17 @@ internal sealed unsafe class GuardAddresses : IDisposable
             host.EndConnections(address.Address);
             if (host.Remove(one) is not 0 and var error)
             {
-                trouble = $"{address.Address} cannot be taken away: {Why(error)}";
+                trouble = $"cannot remove virtual IP {address.Address}: {Why(error)}";
                 return;
             }
-            say($"{address.Address} is no longer on this node");
+            say($"Removed virtual IP {address.Address} from this node");
         }
         here.Remove(address);
     }
 
     private static string Foreign(VirtualAddress address) =>
-        $"{address.Address} was set on this host by somebody else, and two nodes may have it: take it out of the configuration of the host's network";
+        $"virtual IP {address.Address} was added to this host outside the agent, so two nodes may have it; remove the "
+            + "address from the host's network configuration";
 
     private static string Why(int error) =>
         error is Libc.EPERM or Libc.EACCES ? "the agent needs CAP_NET_ADMIN and CAP_NET_RAW, and was started without them" : Libc.Describe(error);
@@ -248,7 +249,7 @@ internal sealed unsafe class GuardAddresses : IDisposable
     {
         try
         {
-            Complain(error.Message);
+            Complain(ErrorText.Of(error));
         }
         catch (Exception)
         {

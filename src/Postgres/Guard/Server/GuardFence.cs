@@ -104,7 +104,7 @@ internal sealed unsafe class GuardFence : IDisposable
         {
             if (complained == error.GetType()) return;
             complained = error.GetType();
-            Console.Error.WriteLine($"The fence failed and is tried again every {RetryMs} ms: {error.Message}");
+            Console.Error.WriteLine($"Automatic fencing failed, retrying every {RetryMs} ms: {ErrorText.Of(error)}");
         }
         catch (Exception)
         {
@@ -137,7 +137,7 @@ internal sealed unsafe class GuardFence : IDisposable
 
     private void Report(GuardState known, FenceReport report, long beganUnixMs)
     {
-        string reason = known.Lease is { } held && held.Epoch == known.ArmedUnder ? "its lease ended and nobody had renewed it" : "it had no lease";
+        string reason = known.Lease is { } held && held.Epoch == known.ArmedUnder ? "the lease expired without renewal" : "this node had no lease";
         FenceFacts facts = new(
             known.ArmedUnder, beganUnixMs, reason, report.Killed, (long)report.Signalled.TotalMilliseconds, (long)report.Elapsed.TotalMilliseconds,
             report.Proof is null ? Math.Max(1, report.Left.All.Length) : 0);

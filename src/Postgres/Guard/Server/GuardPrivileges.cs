@@ -12,8 +12,8 @@ internal static class GuardPrivileges
     internal static ImmutableArray<string> Acquire()
     {
         var notes = ImmutableArray.CreateBuilder<string>();
-        if (!Libc.BecomeSubreaper()) notes.Add("orphans of PostgreSQL go to another process to be reaped");
-        if (Libc.LockMemory() is not 0 and int error) notes.Add($"its memory may be swapped out ({Libc.Describe(error)})");
+        if (!Libc.BecomeSubreaper()) notes.Add("the guard cannot reap orphaned PostgreSQL processes");
+        if (Libc.LockMemory() is not 0 and int error) notes.Add($"the guard's memory may be swapped out ({Libc.Describe(error)})");
         try
         {
             before = File.ReadAllText(OwnScore).Trim();
@@ -22,7 +22,7 @@ internal static class GuardPrivileges
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             before = null;
-            notes.Add("it is not exempt from being killed for memory");
+            notes.Add("the guard is not protected from the OOM killer");
         }
         return notes.ToImmutable();
     }

@@ -26,7 +26,8 @@ public static class GuardProgram
     {
         if (arguments is not [{ Length: > 0 } dataDir])
         {
-            Console.Error.WriteLine("Error: the guard is started by the agent of a node; it takes the data directory");
+            Console.Error.WriteLine("Error: the guard needs the data directory as its only argument. The agent starts "
+                + "the guard; do not start it manually.");
             return 2;
         }
         Libc.KeepRights(HostNetwork.Rights);

@@ -129,7 +129,7 @@ internal sealed unsafe class GuardServer : IDisposable
         listensAt = Libc.Identify(files.Socket);
         isAway = false;
         if (agent is null) LeaveLease();
-        agent?.Say($"The place of lease file and guard was lost and has been made anew: {files.Directory}");
+        agent?.Say($"The directory of the lease file and the guard's socket disappeared and was re-created: {files.Directory}");
     }
 
     /// <summary>
@@ -272,7 +272,7 @@ internal sealed unsafe class GuardServer : IDisposable
         catch (Exception error)
         {
             // An order that fails is an answer; a guard that ends of it leaves PostgreSQL alone.
-            refusal = $"the guard failed: {error.Message}";
+            refusal = $"the guard failed: {ErrorText.Of(error)}";
         }
         connection.Send(new GuardMessage.Done(request.Id, refusal, pid));
         if (request is not GuardMessage.End || refusal is not null) return;
@@ -284,7 +284,7 @@ internal sealed unsafe class GuardServer : IDisposable
     private string? WhyNotMine() =>
         ofDirectory.TryTakeDirectory(files.DataDir)
             ? null
-            : $"another guard guards the same directory as {files.DataDir}, under another path or from an earlier place";
+            : $"another guard already protects {files.DataDir}, through a different path or an earlier socket directory";
 
     private (string? Refusal, int Pid) Launch(LaunchOrder order)
     {
@@ -315,7 +315,7 @@ internal sealed unsafe class GuardServer : IDisposable
         GuardState known = Volatile.Read(ref state);
         if (known.Fencing) return GuardState.UnderFence;
         if (controller.VerifyStopped() is not null) return Try(now => now.BeginStandby(known.Orders));
-        return Volatile.Read(ref state).Fencing ? GuardState.UnderFence : $"processes of the instance are left: {controller.Scan()}";
+        return Volatile.Read(ref state).Fencing ? GuardState.UnderFence : $"PostgreSQL processes are still running: {controller.Scan()}";
     });
 
     /// <summary>Takes a step as soon as no fence forbids it.</summary>
@@ -356,9 +356,9 @@ internal sealed unsafe class GuardServer : IDisposable
     private string? End()
     {
         long orders = Volatile.Read(ref state).Orders;
-        if (controller.VerifyStopped() is null) return $"processes of the instance are left: {controller.Scan()}";
+        if (controller.VerifyStopped() is null) return $"PostgreSQL processes are still running: {controller.Scan()}";
         Change(known => known.Emptied(orders));
-        return Volatile.Read(ref state) is { IsArmed: false, UnderWay: 0 } ? null : "an order is being carried out";
+        return Volatile.Read(ref state) is { IsArmed: false, UnderWay: 0 } ? null : "the guard is still executing another request";
     }
 
     private void EndWhenUseless()
@@ -378,7 +378,7 @@ internal sealed unsafe class GuardServer : IDisposable
     /// <summary>Why nothing may become writable at this moment, or null.</summary>
     private string? WhyNotWritable() =>
         Volatile.Read(ref state).Prolong(leaseFile.Read()).FenceDueMs is { } due && due <= BootClock.NowMs
-            ? "the lease ended before PostgreSQL was told"
+            ? "the lease expired before the guard could start or promote PostgreSQL"
             : null;
 
     private string? Try(Func<GuardState, (GuardState State, string? Refusal)> change)
