@@ -10,7 +10,8 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// <c>docs/backup.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman; and what the page says of going back in time.
+/// <c>docs/backup.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
+/// Also checks the statements of <c>docs/point-in-time-recovery.md</c>.
 /// </summary>
 public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<BackupTests.Machines>
 {
@@ -96,7 +97,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         await copying;
         await site.MustAsync(primary, "patroni-raft restore --cancel");
         Assert.False(Directory.Exists(primary.DataDirectory + ".restored"));
-        Assert.Contains("Nothing is restored", await site.MustAsync(primary, "patroni-raft restore"), StringComparison.Ordinal);
+        Assert.Contains("No restored copy exists", await site.MustAsync(primary, "patroni-raft restore"), StringComparison.Ordinal);
     });
 
     /// <summary>
@@ -265,7 +266,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
 
         /// <summary>
         /// Makes a table with three rows and drops it; returns a time between the two. That time is in a later second than the end of every backup: pgBackRest
-        /// chooses none that ended in the same one (findings/backup-of-the-same-second.sh).
+        /// chooses none that ended in the same one (tests/upstream/backup-of-the-same-second.sh).
         /// </summary>
         public async Task<string> DropTableAsync(TestNode primary, string where = "")
         {
@@ -318,7 +319,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
                     {
                         File.WriteAllText(ConfigurationOf(node),
                             text.Replace("/var/lib/pgbackrest", Path.Combine(product.Directory, "repository"), StringComparison.Ordinal)
-                            .Replace("/var/lib/postgresql/15/main", node.DataDirectory, StringComparison.Ordinal)
+                            .Replace("/var/lib/postgresql/15/main-ha", node.DataDirectory, StringComparison.Ordinal)
                             .Replace("/var/run/postgresql", Cluster.Root, StringComparison.Ordinal)
                             .Replace("5432", node.PostgresPort.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal));
                     }

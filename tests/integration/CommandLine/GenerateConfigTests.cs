@@ -27,7 +27,7 @@ public sealed class GenerateConfigTests : IAsyncDisposable
         string file = Path.Combine(root, "node.yml");
         Printed written = await Product.RunAsync(root, ["--generate-config", file, "--dsn", $"host=127.0.0.1 port={port} user=postgres password=secret"]);
         Assert.True(written.ExitCode == 0, written.Error);
-        Assert.Contains("Note: postgresql.authentication.replication.password must be written: it says FIXME\n", written.Error, StringComparison.Ordinal);
+        Assert.Contains("Note: Replace FIXME in postgresql.authentication.replication.password.\n", written.Error, StringComparison.Ordinal);
         Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(file));
         string text = await File.ReadAllTextAsync(file);
         foreach (string line in new[] { "scope: sales", "  data_dir: " + Data, "        work_mem: 7MB",
@@ -71,7 +71,7 @@ public sealed class GenerateConfigTests : IAsyncDisposable
             Assert.Contains(problem, checkedFile.Error, StringComparison.Ordinal);
         Printed nobody = await Product.RunAsync(root, ["--generate-config", "--dsn", $"host=127.0.0.1 port={port} user=postgres"]);
         Assert.Equal((1, ""), (nobody.ExitCode, nobody.Output));
-        Assert.StartsWith($"Error: PostgreSQL at 127.0.0.1:{port} cannot be asked as postgres: ", nobody.Error, StringComparison.Ordinal);
+        Assert.StartsWith($"Error: cannot query PostgreSQL at 127.0.0.1:{port} as postgres: ", nobody.Error, StringComparison.Ordinal);
     }
 
     private async Task StartAsync()

@@ -5,17 +5,17 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// A section of <c>docs/operations.md</c>, word by word: a cluster moves from PostgreSQL 15 to 17 with its rows and its dynamic configuration, and goes back to
+/// A section of <c>docs/upgrades.md</c>, word by word: a cluster moves from PostgreSQL 15 to 17 with its rows and its dynamic configuration, and goes back to
 /// the data that it had, as the section says.
 /// </summary>
 public sealed class MajorVersionTests
 {
-    private const string Heading = "\n## A new major version of PostgreSQL\n", Stop = "\n**Stop.**";
+    private const string Heading = "\n## PostgreSQL major upgrade\n", Stop = "\n2. ";
 
     [Fact]
     public async Task A_cluster_moves_to_a_new_major_version_as_the_page_says_and_back()
     {
-        string page = await File.ReadAllTextAsync(RunbookTests.PathOf("operations.md"));
+        string page = await File.ReadAllTextAsync(RunbookTests.PathOf("upgrades.md"));
         int begin = page.IndexOf(Heading, StringComparison.Ordinal);
         Assert.True(begin > 0, $"the page has no '{Heading.Trim()}'");
         int end = page.IndexOf("\n## ", begin + Heading.Length, StringComparison.Ordinal), stop = page.IndexOf(Stop, begin, StringComparison.Ordinal);
@@ -61,6 +61,7 @@ public sealed class MajorVersionTests
         {
             node.DataDirectory = Path.Combine(node.Directory, "postgresql", "15", "main-ha");
             cluster.Document["nodes"]![node.Name]!["postgresql"]!["data_dir"] = node.DataDirectory;
+            await File.WriteAllTextAsync(PgBackRestFile(cluster, node), $"[main]\npg1-path={node.DataDirectory}\n");
         }
         cluster.WriteFile();
         string settings = Directory.CreateDirectory(Path.Combine(product.Directory, ".config", "patroni")).FullName;
@@ -90,7 +91,7 @@ public sealed class MajorVersionTests
                 {
                     string command = CommandOn(cluster, node, isBack ? Exchanged(step.Command) : step.Command);
                     (int code, string shown) = await RunbookTests.BashAsync(command, product);
-                    string place = $"operations.md:{linesBefore + step.Line}, {node.Name}: '{step.Command}'";
+                    string place = $"upgrades.md:{linesBefore + step.Line}, {node.Name}: '{step.Command}'";
                     Assert.True(code == 0, $"{place} ended with {code}: {shown}");
                     if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference)
                         Assert.Fail($"{place} shows something else.\n{difference}\nall of it:\n{shown}");
@@ -98,6 +99,9 @@ public sealed class MajorVersionTests
             }
         }
     }
+
+    private static string PgBackRestFile(TestCluster cluster, TestNode node) =>
+        Path.Combine(cluster.Root, node.Name + ".pgbackrest.conf");
 
     private static string Exchanged(string command) => command.Replace("/15/", "/former/", StringComparison.Ordinal)
         .Replace("/17/", "/15/", StringComparison.Ordinal).Replace("/former/", "/17/", StringComparison.Ordinal);
@@ -108,6 +112,7 @@ public sealed class MajorVersionTests
         string machine = $"export {SystemctlStandIn.Machine}={node.Name} LC_ALL=C PGHOST='{cluster.Root}' PGPORT={node.PostgresPort} PGUSER=postgres\n";
         return machine + command.Replace("/usr/lib/postgresql/", $"{cluster.Root}/postgresql/", StringComparison.Ordinal)
             .Replace("/var/lib/postgresql/", $"{node.Directory}/postgresql/", StringComparison.Ordinal)
+            .Replace("/etc/pgbackrest.conf", PgBackRestFile(cluster, node), StringComparison.Ordinal)
             .Replace("/etc/patroni-raft/main.yml", cluster.File, StringComparison.Ordinal);
     }
 
@@ -121,6 +126,8 @@ public sealed class MajorVersionTests
         }
         JsonNode file = JsonNode.Parse(await File.ReadAllTextAsync(cluster.File))!;
         node.DataDirectory = file["nodes"]![node.Name]!["postgresql"]!["data_dir"]!.ToString();
+        // With a stale pg1-path, pgBackRest's replica method would overwrite the data of the other version.
+        Assert.Contains($"pg1-path={node.DataDirectory}", await File.ReadAllLinesAsync(PgBackRestFile(cluster, node)));
         node.Start();
         // A unit has started when its API answers.
         await Wait.UntilAsync($"{node.Name} to answer", async () => (await node.GetAsync("/patroni")).Status != 0);

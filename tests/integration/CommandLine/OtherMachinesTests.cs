@@ -9,7 +9,7 @@ namespace Patroni.Raft.IntegrationTests.CommandLine;
 /// </summary>
 public sealed class OtherMachinesTests
 {
-    private const string Over = "## Over to other machines", Following = "Now the clients go", Back = "**Back from there**";
+    private const string Over = "## Migrate to other machines", Following = "Point the clients", Back = "### Return to the old machines";
 
     [Fact]
     public async Task A_new_cluster_follows_one_of_Patroni_takes_over_and_gives_back()
@@ -38,10 +38,10 @@ public sealed class OtherMachinesTests
                 TestNode leader = await next.PrimaryAsync();
                 await HasAllAsync(leader, before);
 
-                await WalkAsync(following..back, primary);
+                await WalkAsync(following..back, leader);
                 await using Writer after = await Writer.StartAsync(next);
                 await after.MoreAsync(50);
-                await WalkAsync(back.., primary);
+                await WalkAsync(back.., await old.StandbyLeaderAsync());
                 await HasAllAsync(await old.PrimaryAsync(), after);
                 await next.FollowsAsync();
                 await next.ReceivesAsync(old);
@@ -52,11 +52,13 @@ public sealed class OtherMachinesTests
             throw new ScenarioFailedException($"{e.Message}\n{patroni.Describe()}", e);
         }
 
-        async Task WalkAsync(Range part, TestNode primary)
+        // The server is the one whose data directory or address the commands of this part name.
+        async Task WalkAsync(Range part, TestNode server)
         {
+            var variables = new Dictionary<string, string> { ["HOST"] = "127.0.0.1", ["PORT"] = $"{server.PostgresPort}" };
             (string OfPage, string Here)[] places =
             [
-                ("/etc/patroni/config.yml", PatroniAgents.FileOf(old.Nodes[0])), ("/etc/patroni-raft/main.yml", next.File), ("/var/lib/postgresql/15/main", primary.DataDirectory),
+                ("/etc/patroni/config.yml", PatroniAgents.FileOf(old.Nodes[0])), ("/etc/patroni-raft/main.yml", next.File), ("/var/lib/postgresql/15/main", server.DataDirectory),
             ];
             int linesBefore = page[..part.Start.GetOffset(page.Length)].Count(static c => c == '\n');
             IReadOnlyList<RunbookStep> steps = Runbook.Read(page[part]);
@@ -64,7 +66,7 @@ public sealed class OtherMachinesTests
             foreach (RunbookStep step in steps)
             {
                 string command = places.Aggregate(step.Command, static (text, place) => text.Replace(place.OfPage, place.Here, StringComparison.Ordinal));
-                (int code, string shown) = await RunbookTests.BashAsync(command, product);
+                (int code, string shown) = await RunbookTests.BashAsync(command, product, variables);
                 string place = $"migration.md:{linesBefore + step.Line}: '{step.Command}'";
                 Assert.True(code == 0, $"{place} ended with {code}: {shown}");
                 if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference) Assert.Fail($"{place} shows something else.\n{difference}\nall of it:\n{shown}");

@@ -19,7 +19,7 @@ public sealed class PackageTests
                 ["usr/bin/patroni-raft", "usr/lib/systemd/system/patroni-raft@.service", "usr/share/man/man1/patroni-raft.1.gz",
                     "usr/share/bash-completion/completions/patronictl",
                  "usr/share/zsh/vendor-completions/_patroni-raft", "usr/share/fish/vendor_completions.d/patronictl.fish",
-                 "usr/share/doc/patroni-raft/examples/main.yml", "usr/share/doc/patroni-raft/docs/runbook.md"])
+                 "usr/share/doc/patroni-raft/examples/main.yml", "usr/share/doc/patroni-raft/docs/troubleshooting.md"])
                 Assert.Contains($" ./{file}", files);
             Assert.Contains("/examples/main.yml", await RunAsync("tar", "-tzf", archive));
 

@@ -9,35 +9,58 @@ namespace Patroni.Raft.IntegrationTests.CommandLine;
 /// <param name="Output">What the document shows; empty when it shows nothing. A line of three dots stands for any lines.</param>
 internal sealed record RunbookStep(int Line, string Command, IReadOnlyList<string> Output);
 
-/// <summary>The commands in the <c>console</c> blocks of a Markdown document: "$ " begins a command, "&gt; " goes on with it, the rest is output.</summary>
+/// <summary>
+/// The commands of a Markdown page. In a <c>console</c> block, "$ " starts a command and other lines are output.
+/// A command continues after a backslash and through a here-document named END.
+/// A line <c>&lt;!-- test: COMMAND --&gt;</c> is a command that readers do not see, such as a polling loop.
+/// </summary>
 internal static partial class Runbook
 {
+    private const string Opening = "```console";
+
     public static IReadOnlyList<RunbookStep> Read(string document)
     {
         var steps = new List<RunbookStep>();
-        bool inside = false;
         string[] lines = document.ReplaceLineEndings("\n").Split('\n');
         for (int i = 0; i < lines.Length; i++)
         {
-            if (lines[i].StartsWith("```", StringComparison.Ordinal)) inside = !inside && lines[i] == "```console";
-            else if (inside && lines[i].StartsWith("$ ", StringComparison.Ordinal)) steps.Add(new(i + 1, lines[i][2..], []));
-            else if (inside && lines[i].StartsWith("> ", StringComparison.Ordinal))
-                steps[^1] = steps[^1] with { Command = $"{steps[^1].Command}\n{lines[i][2..]}" };
-            else if (inside) steps[^1] = steps[^1] with { Output = [.. steps[^1].Output, lines[i]] };
+            if (Hidden().Match(lines[i]) is { Success: true } hidden) steps.Add(new(i + 1, hidden.Groups[1].Value, []));
+            if (lines[i].Trim() != Opening) continue;
+            int indent = Indent(lines[i]);
+            while (lines[++i].Trim() != "```")
+            {
+                string line = lines[i][Math.Min(indent, lines[i].Length)..];
+                if (line.StartsWith("$ ", StringComparison.Ordinal)) steps.Add(new(i + 1, line[2..], []));
+                else if (Continues(steps[^1].Command)) steps[^1] = steps[^1] with { Command = $"{steps[^1].Command}\n{line}" };
+                else steps[^1] = steps[^1] with { Output = [.. steps[^1].Output, line] };
+            }
         }
         return steps;
     }
 
-    /// <summary>The same in their blocks: one whose introduction says "on every node" is typed on each machine, any other on one.</summary>
+    /// <summary>
+    /// The commands by block. A block runs on each machine if the paragraph before it says "on every node".
+    /// Other blocks and hidden commands run on one machine.
+    /// </summary>
     public static IEnumerable<(bool IsEverywhere, IReadOnlyList<RunbookStep> Steps)> Blocks(string document)
     {
-        string[] lines = document.ReplaceLineEndings("\n").Split('\n');
-        foreach (IGrouping<int, RunbookStep> block in Read(document).GroupBy(step => Array.LastIndexOf(lines, "```console", step.Line - 1)))
+        string[] lines = document.ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries);
+        foreach (IGrouping<int, RunbookStep> block in Read(document).GroupBy(StartOf))
         {
-            string introduction = lines[..block.Key].Last(static line => line.Trim().Length > 0);
-            yield return (introduction.Contains("on every node", StringComparison.OrdinalIgnoreCase), [.. block]);
+            int end = Array.FindLastIndex(lines, block.Key - 1, static line => line.Length > 0);
+            string paragraph = string.Join(' ', lines[(Array.LastIndexOf(lines, "", end) + 1)..(end + 1)]);
+            bool isEverywhere = paragraph.Contains("on every node", StringComparison.OrdinalIgnoreCase);
+            yield return (isEverywhere && lines[block.Key] == Opening, [.. block]);
         }
+
+        int StartOf(RunbookStep step) =>
+            Array.FindLastIndex(lines, step.Line - 1, static line => line == Opening || Hidden().IsMatch(line));
     }
+
+    private static int Indent(string line) => line.Length - line.TrimStart().Length;
+
+    private static bool Continues(string command) => command.EndsWith('\\')
+        || (command.Contains("<<'END'", StringComparison.Ordinal) && !command.EndsWith("\nEND", StringComparison.Ordinal));
 
     /// <summary>The first line in which an output differs from what a document shows, or null. Numbers that no two runs share do not count.</summary>
     public static string? Difference(IReadOnlyList<string> shown, string output)
@@ -94,11 +117,15 @@ internal static partial class Runbook
             if (!steps.TryGetValue(i + 1, out RunbookStep? step)) continue;
             for (int more = step.Command.Count(static c => c == '\n'); more > 0; more--) text.Append(lines[++i]).Append('\n');
             if (step.Output.Count == 0 || step.Output.Any(static line => line.Trim() == "...") || !outputs.TryGetValue(step.Line, out string? real)) continue;
-            text.Append(real.TrimEnd('\n')).Append('\n');
+            foreach (string line in real.TrimEnd('\n').Split('\n'))
+                text.Append(' ', Indent(lines[step.Line - 1])).Append(line).Append('\n');
             i += step.Output.Count;
         }
         return text.ToString();
     }
+
+    [GeneratedRegex("^ *<!-- test: (.+) -->$")]
+    private static partial Regex Hidden();
 
     [GeneratedRegex(@"\b\d{19}\b")]
     private static partial Regex SystemIdentifier();

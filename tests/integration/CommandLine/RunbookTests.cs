@@ -6,15 +6,31 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// <c>docs/runbook.md</c>, word by word: bash runs its commands in their order against a real cluster, with the product as
-/// <c>patronictl</c> and <c>patroni-raft</c> in the path, and every output that the document shows is compared.
+/// Runs the commands of <c>docs/maintenance.md</c> and then <c>docs/troubleshooting.md</c> against one real cluster,
+/// and compares every output that the pages show.
 /// </summary>
 public sealed partial class RunbookTests
 {
     private const int SecondsPerCommand = 180;
 
-    /// <summary>The runbook, or the document that RUNBOOK_FILE names: for writing the outputs of docs/cli.md.</summary>
-    private static string Document => Environment.GetEnvironmentVariable("RUNBOOK_FILE") is { Length: > 0 } other ? other : PathOf("runbook.md");
+    /// <summary>Bootstraps the cluster that the pages assume, with node1 as the primary.</summary>
+    private const string Bootstrap = """
+        ```console
+        $ patroni-raft --validate-config main.json --name node1
+        The configuration of node1 is valid.
+        $ systemctl start patroni-raft@node1 patroni-raft@node2 patroni-raft@node3
+        $ until [ "$(patronictl list -f tsv 2>/dev/null | grep -c streaming)" = 2 ]; do sleep 1; done
+        $ patronictl list -f tsv | grep -q 'node1.*Leader' || patronictl switchover main --candidate node1 --force
+        $ until [ "$(patronictl list -f tsv | grep -c streaming)" = 2 ]; do sleep 1; done
+        $ patronictl list -f tsv | cut -f 2,4,5 | tr '\t' ' '
+        Member Role State
+        node1 Leader running
+        node2 Replica streaming
+        node3 Replica streaming
+        $ patroni-raft raft status | tail -n 1 | cut -d. -f1
+        Quorum: 3 of 3 voters respond, 2 votes are needed; 1 more voter can fail
+        ```
+        """;
 
     /// <summary>A page of the documentation.</summary>
     internal static string PathOf(string page) => Path.Combine(Environment.GetEnvironmentVariable("PATRONI_RAFT_ROOT") ?? FindRoot(), "docs", page);
@@ -22,10 +38,6 @@ public sealed partial class RunbookTests
     [Fact]
     public async Task Every_command_of_the_runbook_does_what_it_says()
     {
-        string document = await File.ReadAllTextAsync(Document);
-        IReadOnlyList<RunbookStep> steps = Runbook.Read(document);
-        Assert.True(steps.Count > 20, $"{Document} has {steps.Count} commands only");
-        var outputs = new Dictionary<int, string>();
         await using var cluster = new TestCluster(new() { Scope = "main", Ttl = 10, LoopWait = 1, RetryTimeout = 1.5 });
         using var product = new ProductOnPath("patronictl", "patroni-raft");
         await using var systemd = new SystemctlStandIn(product.Directory, (_, verb, unit) => DoAsync(verb, cluster[unit[(unit.IndexOf('@') + 1)..]]));
@@ -34,29 +46,46 @@ public sealed partial class RunbookTests
         File.Copy(cluster.File, Path.Combine(product.Directory, "main.json"));
         await cluster.RunAsync(async () =>
         {
-            foreach (RunbookStep step in steps)
+            await WalkAsync(nameof(Bootstrap), Bootstrap, product);
+            foreach ((string page, int minimum) in new[] { ("maintenance.md", 20), ("troubleshooting.md", 10) })
             {
-                (int code, string output, string? difference) = await StepAsync(step, product);
-                outputs[step.Line] = output;
-                Assert.True(code == 0, $"runbook.md:{step.Line}: '{step.Command}' ended with {code}: {output}");
-                if (difference is not null)
-                    Assert.Fail($"runbook.md:{step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{output}");
+                // Runbooks written for Patroni must keep working, so the commands run under Patroni's program name.
+                string document = await File.ReadAllTextAsync(PathOf(page));
+                string renamed = document.Replace("$ patroni-raft ", "$ patronictl ", StringComparison.Ordinal);
+                Dictionary<int, string> outputs = await WalkAsync(page, renamed, product);
+                Assert.True(outputs.Count >= minimum, $"{page} has only {outputs.Count} commands");
+                // RUNBOOK_OUT names a directory that receives the pages with the real outputs.
+                if (Environment.GetEnvironmentVariable("RUNBOOK_OUT") is { Length: > 0 } target)
+                    await File.WriteAllTextAsync(Path.Combine(target, page), Runbook.Rewrite(document, outputs));
             }
         });
-        // For whoever changes the document: the same text with what was really printed.
-        if (Environment.GetEnvironmentVariable("RUNBOOK_OUT") is { Length: > 0 } target)
-            await File.WriteAllTextAsync(target, Runbook.Rewrite(document, outputs));
+    }
+
+    /// <summary>Runs every command of a page, and returns the outputs by line number.</summary>
+    private static async Task<Dictionary<int, string>> WalkAsync(string page, string document, ProductOnPath product)
+    {
+        var outputs = new Dictionary<int, string>();
+        foreach (RunbookStep step in Runbook.Read(document))
+        {
+            (int code, string output, string? difference) = await StepAsync(step, product);
+            outputs[step.Line] = output;
+            Assert.True(code == 0, $"{page}:{step.Line}: '{step.Command}' ended with {code}: {output}");
+            if (difference is not null)
+                Assert.Fail($"{page}:{step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{output}");
+        }
+        return outputs;
     }
 
     /// <summary>
     /// Runs a step; with how its output differs from what the document shows, or null. What only asks is asked again while it differs: when the machine is busy
     /// another node may answer, which hears of a change a moment later.
     /// </summary>
-    internal static async Task<(int Code, string Output, string? Difference)> StepAsync(RunbookStep step, ProductOnPath product)
+    internal static async Task<(int Code, string Output, string? Difference)> StepAsync(
+        RunbookStep step, ProductOnPath product, Dictionary<string, string>? variables = null)
     {
         for (var watch = Stopwatch.StartNew(); ; await Task.Delay(200))
         {
-            (int code, string output) = await BashAsync(step.Command, product);
+            (int code, string output) = await BashAsync(step.Command, product, variables);
             bool isCompared = step.Output.Count > 0 && Environment.GetEnvironmentVariable("RUNBOOK_OUT") is null;
             string? difference = isCompared ? Runbook.Difference(step.Output, output) : null;
             if (code != 0 || difference is null || !Question().IsMatch(step.Command) || watch.Elapsed > TimeSpan.FromSeconds(30))
@@ -64,7 +93,9 @@ public sealed partial class RunbookTests
         }
     }
 
-    internal static Task<(int Code, string Output)> BashAsync(string command, ProductOnPath product) => product.BashAsync(command, SecondsPerCommand);
+    internal static Task<(int Code, string Output)> BashAsync(
+        string command, ProductOnPath product, Dictionary<string, string>? variables = null) =>
+        product.BashAsync(command, SecondsPerCommand, variables);
 
     /// <summary>
     /// The three "machines" are one, and a unit is an agent of the test's cluster: start, stop, restart, and kill (which systemd does to all processes of a
