@@ -8,7 +8,7 @@ using Xunit;
 namespace Patroni.Raft.ChaosTests;
 
 /// <summary>
-/// The rows of the table in docs/safety.md: single faults on the primary, again and again, with commits that wait for no standby. Times are told and
+/// Measures single faults on the primary, again and again, with commits that wait for no standby. Times are told and
 /// not judged, because a loaded machine stretches them; CHAOS_ROUNDS (1) says how often, CHAOS_TTL (4) with what lease.
 /// </summary>
 public sealed class FigureTests

@@ -10,7 +10,7 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 
 /// <summary>
 /// Applications behind PgBouncer and HAProxy, both with the files that the product ships. No client may see an error, whatever becomes of the switchover.
-/// SWITCHOVERS (3) says how many; 20 is the figure of docs/pooler.md, and POOLER_REPORT names a file for it.
+/// SWITCHOVERS (3) says how many, and POOLER_REPORT names a file for the measurements.
 /// </summary>
 public sealed class PoolerTests(ITestOutputHelper output)
 {

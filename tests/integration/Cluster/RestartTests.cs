@@ -29,7 +29,7 @@ public sealed class RestartTests(SharedCluster shared, ITestOutputHelper output)
         Assert.Equal(epoch, await cluster.EpochAsync());
     });
 
-    /// <summary>PostgreSQL restarted, its agent killed and started, and again: RESTARTS (8) says how often; 100 is the figure of docs/safety.md.</summary>
+    /// <summary>PostgreSQL restarted, its agent killed and started, and again: RESTARTS (8) says how often.</summary>
     [Fact]
     public Task One_restart_after_another_moves_nothing() => shared.RunAsync(async cluster =>
     {

@@ -13,8 +13,7 @@ public sealed class SwitchoverStormCollection;
 
 /// <summary>
 /// One switchover after another while every processor is wanted by others: what is healthy stays up. The former primary is started again as a standby right
-/// after its lease was given up, and no guard may strike it for that. SWITCHOVERS (4) says how many, BURNERS (4 a processor) how loaded; 200 is the figure of
-/// docs/safety.md.
+/// after its lease was given up, and no guard may strike it for that. SWITCHOVERS (4) says how many, BURNERS (4 a processor) how loaded.
 /// </summary>
 [Collection(nameof(SwitchoverStormTests))]
 public sealed class SwitchoverStormTests(ITestOutputHelper output)
