@@ -13,6 +13,12 @@ public static class ConfigurationFiles
     /// <summary>Reads a file or directory; <c>null</c> with problems when it cannot be read.</summary>
     public static SettingMap? Read(string path, ICollection<ConfigurationProblem> problems)
     {
+        if (path.Length == 0)
+        {
+            problems.Add(new("", "The path of the configuration file is empty.", ConfigurationProblemKind.Syntax));
+            return null;
+        }
+
         if (!Directory.Exists(path))
         {
             return ReadFile(path, problems);

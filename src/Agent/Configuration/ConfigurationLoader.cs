@@ -58,9 +58,7 @@ public static class ConfigurationLoader
         // A few variables, such as passwords, are meant to complete a file. The missing file is then the only mistake.
         if (request is { Path: null, Overrides: [] } && source == EnvironmentSource && document["scope"] is null && document["raft"] is null)
         {
-            string message = "No configuration file was given. Use 'patroni-raft run FILE' or 'patroni-raft witness FILE' "
-                + "to start a node, and -c FILE with other commands.";
-            return new(null, [new("", message, ConfigurationProblemKind.Missing)], notices);
+            return new(null, [new("", "No configuration file was given. Use -c FILE.", ConfigurationProblemKind.Missing)], notices);
         }
 
         var schema = request.Witness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;

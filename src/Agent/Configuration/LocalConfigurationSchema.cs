@@ -78,7 +78,7 @@ public static class LocalConfigurationSchema
             "Levels of individual loggers. Use the names of Patroni's modules (patroni.ha, patroni.api, patroni.postgresql, patroni.dcs) or of the agent's "
                 + "loggers, as shown by the log field 'name'.", Local),
         Idle("deduplicate_heartbeat_logs", SettingType.Boolean, "Log repeated heartbeat lines once.",
-            "the agent logs no heartbeat lines; GET /patroni shows when the HA loop last ran"),
+            "the agent does not log a line for every HA loop iteration; GET /patroni shows when the HA loop last ran"),
     ], Local);
 
     private static SettingSchema Authentication(string whose) => Section("authentication", $"Basic authentication {whose}.",
