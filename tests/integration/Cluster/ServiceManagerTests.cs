@@ -55,7 +55,7 @@ public sealed class ServiceManagerTests
         await cluster.RunAsync(async () =>
         {
             cluster["node1"].Start();
-            Assert.Contains("STATUS=waits for", await manager.HearAsync("READY=1"));
+            Assert.Contains("STATUS=waiting for", await manager.HearAsync("READY=1"));
             cluster["witness1"].Start();
             await manager.HearAsync("STATUS=primary, timeline 1");
         });
