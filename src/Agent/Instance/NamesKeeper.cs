@@ -45,7 +45,7 @@ public sealed partial class NamesKeeper(LocalInstance instance, Action<NamesSet>
             if (Volatile.Read(ref current) != mine) return;
             if (result.Failure is { } failure && failure != lastFailure) LogFailed(failure);
             lastFailure = result.Failure;
-            if (lastFailure is null) LogSet(order.Names?.ToString() ?? "the value from the PostgreSQL configuration");
+            if (lastFailure is null) LogSet(order.Names is { } names ? $"'{names}'" : "the value from the PostgreSQL configuration");
             report(new(order, result.Failure, result.Position, BootClock.NowMs));
         }, CancellationToken.None);
     }

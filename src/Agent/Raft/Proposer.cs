@@ -60,8 +60,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         }
         catch (ProposalOutcomeUnknownException error)
         {
-            throw new ClusterUnavailableException("The Raft group did not respond in time: the change may still take "
-                + "effect. Check the result before you retry.", error);
+            throw new ClusterUnavailableException("The Raft group did not respond in time: the change may still take effect.", error);
         }
         catch (RaftStoppedException error)
         {

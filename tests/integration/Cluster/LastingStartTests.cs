@@ -75,7 +75,7 @@ public sealed class LastingStartTests
 
         // Whoever is logged in changes what the agent is not asked about.
         await node.SqlAsync("ALTER SYSTEM SET unix_socket_group = 'no such group'");
-        await RestartedWithoutAsync(cluster, node, "unix_socket_group = 'no such group' of postgresql.auto.conf");
+        await RestartedWithoutAsync(cluster, node, "unix_socket_group = 'no such group' in postgresql.auto.conf");
         Assert.Equal("", await node.SqlAsync("SHOW unix_socket_group"));
         Assert.Contains("no such group", await File.ReadAllTextAsync(Path.Combine(node.DataDirectory, "postgresql.auto.conf")));
         await node.SqlAsync("ALTER SYSTEM RESET unix_socket_group");

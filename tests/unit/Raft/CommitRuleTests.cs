@@ -12,8 +12,9 @@ public sealed class CommitRuleTests : LogTestBase
 {
     /// <summary>
     /// The library commits the middle of the indices that the first majority confirmed with "replicated, of the leader's term": of five voters, entry 4 when
-    /// three confirm 4, 4 and 2, although two hold it (tests/upstream/commit-without-majority.sh). Only who got the whole round may answer so; whoever got a part,
-    /// or a snapshot, answers "replicated", which the library counts for a round that ends but not for an index.
+    /// three confirm 4, 4 and 2, although two hold it (tests/upstream/commit-without-majority.sh). Only who got the whole
+    /// round may answer so; whoever got a part, or a snapshot, answers "replicated", which the library counts for a round
+    /// that ends but not for an index.
     /// </summary>
     [Fact]
     public async Task Finding_15_an_entry_is_committed_only_when_a_majority_of_all_voters_holds_it()
