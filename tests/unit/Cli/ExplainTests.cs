@@ -76,7 +76,7 @@ public sealed class ExplainTests : IAsyncLifetime
         Assert.StartsWith("Now: node1 is the primary on timeline 2 (epoch 1.17)\n", output);
         Assert.Contains("\nLast leader change: the lease of node0 expired, and node1 took over\n", output);
         Assert.Contains("; detected by node2\n", output);
-        Assert.Contains("| node2  | declined  |    |            |          | nofailover is set          |\n", output);
+        Assert.Matches(@"\| node2 +\| declined +\| +\| +\| +\| nofailover is set +\|\n", output);
         Assert.DoesNotContain("Now:", await Run("explain 1"));
         Assert.Equal(await Run("explain 1"), await Run("explain --epoch 1.17"));
         Assert.Equal(await Run("explain 1"), await Run("explain --timeline 2"));

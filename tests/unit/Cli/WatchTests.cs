@@ -41,8 +41,12 @@ public sealed partial class WatchTests : IAsyncLifetime
         // A look waits for the voters only for a moment, which may be too short on a busy machine: then a later one has their answers.
         for (int i = 0; i < 300 && seen.Voters.IsEmpty; i++) seen = await watcher.LookAsync(CancellationToken.None);
         Assert.Equal(["node0", "node1", "node2"], seen.Voters.Select(static voter => voter.Name));
+        // The age grows with the real clock, and its length must not decide where a line wraps.
+        SettingMap now = seen.Explained.Section("now");
+        string headline = Ages().Replace(SettingReader.Text(now["headline"])!, "for (long) s");
         return seen with
         {
+            Explained = seen.Explained.With("now", now.With("headline", new SettingScalar(headline, SettingScalarKind.Text))),
             Lags = [],
             ToldBy = seen.Voters.First(voter => answering.Contains(voter.Name)).Api!,
             Voters = [.. seen.Voters.Select(
