@@ -33,6 +33,13 @@ internal sealed class QuietLoggerFactory(ILoggerFactory inner) : ILoggerFactory
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
+            // The library retries after a timeout or a lost connection. Both are common while the agents start.
+            if (logLevel == LogLevel.Error
+                && exception?.GetBaseException() is SocketException or TimeoutException or OperationCanceledException)
+            {
+                logLevel = LogLevel.Warning;
+            }
+
             if (!inner.IsEnabled(logLevel))
             {
                 return;

@@ -22,7 +22,18 @@ public sealed class QuietLoggerTests
         Assert.Null(target.LastError);
     }
 
-    private sealed class Counting : ILoggerFactory, ILogger
+    [Fact]
+    public void Timeout_is_below_the_default_level_of_the_library_but_other_errors_are_logged()
+    {
+        var target = new Counting(LogLevel.Error);
+        var logger = new QuietLoggerFactory(target).CreateLogger("library");
+        logger.Log(LogLevel.Error, 1, "Failed to process request", new OperationCanceledException(), (state, _) => state);
+        Assert.Equal(0, target.Count);
+        logger.Log(LogLevel.Error, 1, "Failed to process request", new InvalidOperationException(), (state, _) => state);
+        Assert.IsType<InvalidOperationException>(target.LastError);
+    }
+
+    private sealed class Counting(LogLevel least = LogLevel.Trace) : ILoggerFactory, ILogger
     {
         public int Count { get; private set; }
 
@@ -42,7 +53,7 @@ public sealed class QuietLoggerTests
             where TState : notnull
             => null;
 
-        public bool IsEnabled(LogLevel logLevel) => true;
+        public bool IsEnabled(LogLevel logLevel) => logLevel >= least;
 
         public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
         {
