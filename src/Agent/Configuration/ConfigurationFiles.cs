@@ -13,6 +13,12 @@ public static class ConfigurationFiles
     /// <summary>Reads a file or directory; <c>null</c> with problems when it cannot be read.</summary>
     public static SettingMap? Read(string path, ICollection<ConfigurationProblem> problems)
     {
+        if (path.Length == 0)
+        {
+            problems.Add(new("", "The path of the configuration file is empty.", ConfigurationProblemKind.Syntax));
+            return null;
+        }
+
         if (!Directory.Exists(path))
         {
             return ReadFile(path, problems);
@@ -26,7 +32,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problems.Add(new("", "cannot be read: " + e.Message, ConfigurationProblemKind.Syntax, 0, path));
+            problems.Add(new("", "cannot be read: " + FileFailure.Reason(e), ConfigurationProblemKind.Syntax, 0, path));
             return null;
         }
 
@@ -84,7 +90,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + e.Message;
+            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + FileFailure.Reason(e);
             problems.Add(new("", message, ConfigurationProblemKind.Missing, 0, path));
             return null;
         }

@@ -41,7 +41,7 @@ internal static class ClusterRoleVerbs
         root.Subcommands.Add(Promote(client, terminal));
     }
 
-    private static Option<double?> Patience() => Values.Seconds("Stop waiting after X seconds (300)", "--timeout");
+    private static Option<double?> Patience() => Values.Seconds("Stop waiting after this many seconds (default: 300)", "--timeout");
 
     private static Command Demote(ClientOptionSet client, Terminal terminal)
     {
@@ -78,7 +78,8 @@ internal static class ClusterRoleVerbs
     {
         var (name, force, patience) = (ClusterVerb.ClusterName(), ClusterVerb.Force(), Patience());
         var token = new Option<string?>("--token")
-        { Description = "Wait for the end of the demoted cluster's WAL, as demote-cluster printed it", HelpName = "TOKEN" };
+        { Description =
+            "Token printed by demote-cluster. Wait for all WAL of the demoted cluster before promoting", HelpName = "TOKEN" };
         var command = new Command("promote-cluster", "Promote cluster, make it run standalone") { name, force, patience, token };
         command.SetAction((parsed, stop) => RunAsync(client, parsed, parsed.GetValue(name),
             new(null, parsed.GetValue(force), TimeSpan.FromSeconds(parsed.GetValue(patience) ?? DefaultSeconds)) { Token = parsed.GetValue(token) }, terminal,
@@ -150,7 +151,8 @@ internal static class ClusterRoleVerbs
     {
         if (await SiteStatus.OfAsync(cluster, view.Leader, cancellation) is { Token: { } token })
         {
-            terminal.Output.WriteLine($"To promote the other site without losing anything, run there: promote-cluster --token {token}");
+            terminal.Output.WriteLine(
+                $"To promote the other cluster without data loss, run there: promote-cluster --token {token}");
         }
     }
 
@@ -194,9 +196,8 @@ internal static class ClusterRoleVerbs
         catch (CliException silence)
         {
             // The nodes go on with what was asked of them, also when nobody here hears of it any more.
-            return new(
-                $"{silence.Message}. {scope} may still {(wish.IsDemotion ? "demote its primary: " : "be promoted: ")}look at 'dr status' as soon as its nodes "
-                    + $"can be asked{(wish.IsDemotion ? "; 'promote-cluster' takes the change back" : "")}");
+            return new($"{silence.Message}\nCluster {scope} may still be {wish.Verb}ed. Run 'dr status' when its nodes are reachable."
+                + (wish.IsDemotion ? " To undo the demotion, run 'promote-cluster'." : ""));
         }
     }
 
@@ -213,14 +214,13 @@ internal static class ClusterRoleVerbs
             // Only what was seen: when the primary has stopped in this very moment the configuration has another version.
             var back = await cluster.Api.ChangeAsync(ClusterView.Api(view.Leader!), HttpMethod.Patch, "/config",
                 SettingMap.Empty.With("standby_cluster", new SettingNull()), cancellation, version);
-            return new(
-                $"{scope} has not stopped its primary {after}; {(back.Status == 200 ? "its configuration is as it was before" : $"its configuration could "
-                    + $"not be taken back ({back.Status}): look at 'dr status'")}");
+            return new($"Cluster {scope} has not stopped its primary {after}. " + (back.Status == 200
+                ? "The demotion was cancelled and the configuration was reverted. Check the leader's agent log."
+                : $"The demotion could not be cancelled (HTTP {back.Status}) and may still happen. Run 'dr status'."));
         }
 
-        return new(
-            $"the configuration of {scope} is changed, but its leader is not a {wish.TargetRole} {after}; "
-                + $"{(wish.IsDemotion ? "'promote-cluster' takes the change back" : "look at 'list' and at the leader's log")}");
+        return new($"The configuration of cluster {scope} was changed, but the leader is not a {wish.TargetRole} {after}. "
+            + (wish.IsDemotion ? "To undo the demotion, run 'promote-cluster'." : "Check 'list' and the leader's agent log."));
     }
 
     /// <summary>Nodes that cannot be asked for a moment go on with what was asked of them, and so does the waiting.</summary>

@@ -13,7 +13,7 @@ internal static class RaftVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var raft = new Command("raft", "The nodes' consensus group");
+        var raft = new Command("raft", "Show and manage the Raft group");
         root.Subcommands.Add(raft);
         raft.Subcommands.Add(Members(client, terminal));
         raft.Subcommands.Add(Add(client, terminal));
@@ -22,7 +22,7 @@ internal static class RaftVerbs
         raft.Subcommands.Add(Status(client, terminal));
         raft.Subcommands.Add(Expire(client, terminal));
 
-        var password = new Command("password", "Print a new password for raft.password");
+        var password = new Command("password", "Generate a random value for raft.password");
         password.SetAction(_ => terminal.Output.WriteLine(RaftPassword.Generate()));
         raft.Subcommands.Add(password);
         raft.Subcommands.Add(ForceNew(client, terminal));
@@ -31,14 +31,14 @@ internal static class RaftVerbs
     private static Command Members(ClientOptionSet client, Terminal terminal)
     {
         var format = ListVerbs.FormatOption();
-        var command = new Command("members", "List the voters") { format };
+        var command = new Command("members", "List the voters of the Raft group") { format };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
             var answer = await cluster.Api.GetAsync("/raft/members", stop);
             if (answer.Json is not SettingMap document || !answer.IsSuccess)
             {
-                throw new CliException($"the node answered GET /raft/members with {answer.Status}: {answer.Body.Trim()}");
+                throw answer.Unexpected();
             }
 
             document = await AsLeaderSeesAsync(cluster, document, terminal, stop);
@@ -63,16 +63,18 @@ internal static class RaftVerbs
             return seen;
         }
 
-        terminal.Error.WriteLine($"Note: no leader of the group answers, and {asked.Authority} hears of nobody else: who was last seen long ago may be well");
+        terminal.Error.WriteLine($"Note: No Raft leader responds, so this list comes from {asked.Authority}. "
+            + "A follower has contact only with the Raft leader, so a voter with an old 'Last seen' value may be healthy.");
         return document;
     }
 
     private static Command Add(ClientOptionSet client, Terminal terminal)
     {
-        var address = new Argument<string>("ADDRESS") { Description = "host:port of the new voter's raft.self_addr; it must be running with raft.join" };
-        var name = new Option<string?>("--name") { Description = "Its name", HelpName = "NAME" };
+        var address = new Argument<string>("ADDRESS") { Description =
+            "raft.self_addr (host:port) of the new voter. Its agent must be running with raft.join" };
+        var name = new Option<string?>("--name") { Description = "Name of the new voter", HelpName = "NAME" };
         var force = ClusterVerb.Force();
-        var command = new Command("add", "Add a voter") { address, name, force };
+        var command = new Command("add", "Add a voter to the Raft group") { address, name, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -80,14 +82,14 @@ internal static class RaftVerbs
             if (!parsed.GetValue(force))
             {
                 var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length), $"Are you sure you want to add {who} to the consensus group?",
+                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length), $"Are you sure you want to add {who} to the Raft group?",
                     "Aborting addition");
             }
 
             var body = SettingMap.Empty.With("address", Text(who));
             body = parsed.GetValue(name) is { } given ? body.With("name", Text(given)) : body;
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/members", body, stop),
-                $"{who} is a member now", terminal);
+                $"{who} was added to the Raft group", terminal);
         });
         return command;
     }
@@ -98,9 +100,11 @@ internal static class RaftVerbs
         var force = ClusterVerb.Force();
         var stopped = new Option<bool>("--postgres-is-stopped")
         {
-            Description = "Say that PostgreSQL of the removed nodes is surely stopped; asked for only where another may lead beside it",
+            Description = "Confirm that PostgreSQL is stopped on the removed nodes. "
+                + "Required when the removal could cause split brain, even with --force",
         };
-        var command = new Command("remove", "Remove a voter; stop its agent before or right after") { member, stopped, force };
+        var command = new Command("remove", "Remove a voter from the Raft group. "
+            + "Stop its agent before or immediately after the removal") { member, stopped, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -111,39 +115,42 @@ internal static class RaftVerbs
                 var others = survey.Voters.Where(v => v.Name != who && v.Address != who).ToList();
                 if (others.Count == survey.Voters.Length)
                 {
-                    throw new CliException($"{who} is no member of the consensus group: its members are {string.Join(", ", others.Select(v => v.Name))}");
+                    throw new CliException($"{who} is not a voter of the Raft group. The voters are: "
+                        + $"{string.Join(", ", others.Select(v => v.Name))}");
                 }
 
                 Confirm(terminal, VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null)),
-                    $"Are you sure you want to remove {who} from the consensus group?", "Aborting removal");
+                    $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
 
             var body = parsed.GetValue(stopped) ? SettingMap.Empty.With("postgres_is_stopped", new SettingScalar("true", SettingScalarKind.Boolean)) : null;
             return Report(
                 await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Delete, "/raft/members/" + Uri.EscapeDataString(who), body, stop),
-                $"{who} is no member any more", terminal);
+                $"{who} was removed from the Raft group", terminal);
         });
         return command;
     }
 
     private static Command Transfer(ClientOptionSet client, Terminal terminal)
     {
-        var to = new Argument<string>("MEMBER") { Description = "Name or Raft address of the voter that shall lead the group" };
+        var to = new Argument<string>("MEMBER") { Description = "Name or Raft address of the new Raft leader" };
         var force = ClusterVerb.Force();
-        var command = new Command("transfer", "Move the leadership of the consensus group (not of PostgreSQL)") { to, force };
+        var command = new Command("transfer",
+            "Make another voter the Raft leader. The PostgreSQL primary does not change") { to, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
             var who = parsed.GetValue(to)!;
             if (!parsed.GetValue(force))
             {
-                Confirm(terminal, "PostgreSQL and its primary stay where they are; for the moment of the change nothing can be decided.",
-                    $"Are you sure you want to make {who} the leader of the consensus group?", "Aborting transfer");
+                Confirm(terminal,
+                    "The PostgreSQL primary does not change. Updates of the cluster state wait briefly during the transfer.",
+                    $"Are you sure you want to make {who} the Raft leader?", "Aborting transfer");
             }
 
             var body = SettingMap.Empty.With("to", Text(who));
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/transfer", body, stop),
-                $"{who} leads the group now", terminal);
+                $"{who} is now the Raft leader", terminal);
         });
         return command;
     }
@@ -151,7 +158,7 @@ internal static class RaftVerbs
     private static Command Status(ClientOptionSet client, Terminal terminal)
     {
         var format = ListVerbs.FormatOption();
-        var command = new Command("status", "Show roles, terms, indexes and last contacts of all voters, and whether there is a quorum") { format };
+        var command = new Command("status", "Show whether the Raft group has a quorum, and the state of each voter") { format };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -161,7 +168,7 @@ internal static class RaftVerbs
             var answer = asked is null ? null : await cluster.Api.TryGetAsync(asked, "/raft/members", stop);
             if (answer is { Status: 401 or 403 })
             {
-                terminal.Error.WriteLine($"Note: the group's id and the last contacts are not shown: {answer.Body.Trim()}");
+                terminal.Error.WriteLine($"Note: The Raft group ID and the last contact times are not shown: {answer.Body.Trim()}");
             }
 
             terminal.Output.Write(RaftStatusTable.Render(survey, answer?.Json as SettingMap ?? SettingMap.Empty, parsed.GetValue(format)!));
@@ -172,9 +179,11 @@ internal static class RaftVerbs
 
     private static Command Expire(ClientOptionSet client, Terminal terminal)
     {
-        var leader = new Argument<string>("LEADER") { Description = "Name of the leader that does not report since the pause; its PostgreSQL must be stopped" };
+        var leader = new Argument<string>("LEADER") { Description =
+            "Name of the unreachable leader. PostgreSQL must be stopped on that node" };
         var force = ClusterVerb.Force();
-        var command = new Command("expire", "Take the lease without end from a paused leader that cannot be reached") { leader, force };
+        var command = new Command("expire",
+            "Revoke the lease of a leader that became unreachable during a cluster pause") { leader, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -183,13 +192,13 @@ internal static class RaftVerbs
             {
                 Confirm(
                     terminal,
-                    $"{who} was told in pause that it needs no renewals. If its PostgreSQL still runs, there will be two primaries, and what one of them "
-                        + $"takes is lost.",
-                    $"Is PostgreSQL on {who} surely stopped, and shall another node lead?", "Aborting");
+                    $"The lease of {who} does not expire, because of the cluster pause. "
+                        + $"If PostgreSQL is still running on {who}, revoking the lease causes split brain and data loss.",
+                    $"Is PostgreSQL stopped on {who}, and do you want to revoke the lease?", "Aborting");
             }
 
             return Report(await cluster.Api.ChangeAsync(null, HttpMethod.Post, "/raft/expire", SettingMap.Empty.With("leader", Text(who)), stop),
-                $"the lease of {who} was taken from it", terminal);
+                $"the lease of {who} was revoked", terminal);
         });
         return command;
     }
@@ -206,8 +215,9 @@ internal static class RaftVerbs
     private static Command ForceNew(ClientOptionSet client, Terminal terminal)
     {
         var file = new Argument<string?>("CONFIG")
-        { Description = "Configuration file of this node, whose agent is stopped", Arity = ArgumentArity.ZeroOrOne };
-        var name = new Option<string?>("--name") { Description = "The node, in a file for the whole cluster", HelpName = "NAME" };
+        { Description = "Configuration file of this node. The agent must be stopped", Arity = ArgumentArity.ZeroOrOne };
+        var name = new Option<string?>("--name") { Description =
+            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
         var force = ClusterVerb.Force();
         var command = new Command("force-new-cluster", "Recover from a lost quorum: make this stopped node the only voter") { file, name, force };
         command.SetAction(async (parsed, _) =>
@@ -215,8 +225,9 @@ internal static class RaftVerbs
             var read = ConfigurationLoader.Load(client.Node(parsed, parsed.GetValue(name), parsed.GetValue(file)) with { Witness = true });
             var raft = read.Configuration?.Raft ?? throw new CliException(string.Join('\n', read.Problems));
             if (!parsed.GetValue(force) && !terminal.Confirm(
-                $"{raft.SelfAddress} becomes the only voter of a new generation of the group: {VoterArithmetic.Describe(1)}.\n"
-                + "What only the other voters had is lost; each of them must be stopped now and its Raft directory emptied before it joins again.\n"
+                $"{raft.SelfAddress} will be the only voter of a new generation of the Raft group: {VoterArithmetic.Describe(1)}.\n"
+                + "Raft log entries that only the other voters have will be lost. Stop all other agents now, "
+                + "and empty raft.data_dir on each of those nodes before it joins again.\n"
                 + $"Are you sure you want to make {raft.SelfAddress} the only voter?"))
             {
                 throw new CliException("Aborting force-new-cluster");

@@ -11,14 +11,13 @@ internal static class WatchVerb
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var command = new Command("watch", "Watch members, lag, lease, quorum and decisions on the whole terminal; q ends it") { name };
+        var command = new Command("watch", "Show a live full-screen view of the cluster (q quits)") { name };
         command.SetAction(async (parsed, stop) =>
         {
             if (!terminal.IsInteractive || !Busy.Screen(terminal).Profile.Capabilities.AlternateBuffer)
             {
                 throw new CliException(
-                    "'watch' draws on a whole terminal, and this is none; 'list --watch 2' writes the members every 2 seconds, and 'events --follow' the "
-                        + "decisions");
+                    "'watch' requires a full-screen terminal. Use 'list --watch 2' or 'events --follow' instead.");
             }
 
             using var cluster = client.OpenToWatch(parsed);

@@ -64,7 +64,7 @@ public sealed class ConfigEndpointTests
             Assert.True(status == 200, text);
             return answer.Headers.TryGetValues("Raft-Note", out IEnumerable<string>? notes) ? string.Join('\n', notes) : "";
         }
-        Assert.DoesNotContain("when somebody leads", await NotesOf("POST", "/config/check"));
+        Assert.DoesNotContain("when the cluster has a leader", await NotesOf("POST", "/config/check"));
         api.Node.Do(new ExpireLeader(cluster.Lease.Epoch, cluster.Lease.LastRenewalIndex, false));
         string vacant = await NotesOf("PATCH", "/config");
         Assert.Contains("only node0 or node2 can be elected", vacant);
@@ -157,7 +157,7 @@ public sealed class ConfigEndpointTests
         await using ApiFixture api = await ApiFixture.StartAsync();
         (int status, string text) = await api.SendAsync("PATCH", "/config", """{"standby_cluster":{"host":"10.0.0.9"}}""");
         Assert.Equal(400, status);
-        Assert.StartsWith("standby_cluster: not every node", text);
+        Assert.StartsWith("standby_cluster: some agents are too old", text);
         Assert.Equal((200, RecordedCluster.Config), await api.SendAsync("GET", "/config"));
     }
 
