@@ -135,6 +135,7 @@ public static partial class ClusterStateMachine
                 Follows = context.State.IsStandbyCluster,
                 Continuity = winner.Continuity,
                 ForkLsn = Lineages.ForkOf(context.State, winner),
+                WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
             });
         NoteWinner(context, winner);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));

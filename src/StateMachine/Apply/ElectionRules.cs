@@ -50,6 +50,22 @@ public static class ElectionRules
         return new(eligible.Count > 0 ? eligible[0] : null, verdicts.ToImmutable());
     }
 
+    /// <summary>
+    /// The source for <see cref="CatchUpRules"/>, or null. Streaming overwrites the winner's last WAL segment, so the
+    /// source must pass every check of an election except for membership in the synchronous set.
+    /// </summary>
+    internal static NodeName? WalSource(ClusterState state, Vacancy vacancy, Stand winner)
+    {
+        if (state is not { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, Settings.SynchronousModeStrict: true }
+            || state.Sync.Leader is null || winner.Timeline != state.LatestPromotion?.Timeline) return null;
+        Stand? nearest = vacancy.Stands.Values
+            .Where(other => other.Node != winner.Node && other.Timeline == winner.Timeline && other.History.SequenceEqual(winner.History)
+                && other.Continuity == DataContinuity.Continuous
+                && Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, other, winner.Timeline) is null)
+            .MinBy(static other => (Lsn)other.EndOfWal);
+        return nearest is not null && nearest.EndOfWal > winner.EndOfWal ? nearest.Node : null;
+    }
+
     private static CandidateVerdict Verdict(Stand stand, bool eligible, VerdictRule rule, Grounds why) =>
         new(stand.Node, eligible, rule, why, stand.Timeline, stand.EndOfWal, stand.FailoverPriority);
 

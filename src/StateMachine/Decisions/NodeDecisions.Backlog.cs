@@ -21,8 +21,9 @@ public static partial class NodeDecisions
     /// <summary>What comes before the promotion of a standby that has much to apply; null when nothing does, or nothing more.</summary>
     private static Decision? ApplyFirst(NodeView view, StandbyServer standby)
     {
-        // Nothing else points a standby anywhere between its election and its promotion.
+        // Only CatchUpRules also points a standby anywhere between its election and its promotion.
         ActionResult? ended = view.LastAction is { Kind: ActionKind.Follow } last && last.Context == ContextOf(view.State) ? last : null;
+        if (!standby.AppliesLate && CatchUpRules.Source(view.State) is not null) ended = null;
         if (ended is null && standby.AppliesLate)
         {
             return Decision.Do(NodeRule.LeaderEndDelay, "turning off recovery_min_apply_delay to replay the delayed WAL before the promotion",

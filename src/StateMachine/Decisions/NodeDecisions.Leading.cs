@@ -73,6 +73,8 @@ public static partial class NodeDecisions
             case StandbyServer { LowLimits.Length: > 0 } low when !FailedHere(view, ActionKind.Restart):
                 return Decision.Do(NodeRule.LeaderLowLimits, $"{WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the promotion",
                     new RunAction(new RestartAction(null, null)));
+            case StandbyServer behind when CatchUpRules.Decide(view, behind) is { } step:
+                return step;
             case StandbyServer late when ApplyFirst(view, late) is { } before:
                 return before;
             case StandbyServer when PrepareSynchronous(view, lease) is { } first:

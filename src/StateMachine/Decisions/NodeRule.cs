@@ -145,6 +145,7 @@ public sealed class NodeRule
     internal static readonly NodeRule InitNofailover = new("init.nofailover", RuleKind.Trouble);
     internal static readonly NodeRule InitRun = new("init.run", RuleKind.Routine);
     internal static readonly NodeRule LeaderAwaitStandbys = new("leader.await-standbys", RuleKind.Routine);
+    internal static readonly NodeRule LeaderCatchUp = new("leader.catch-up", RuleKind.Routine);
     internal static readonly NodeRule LeaderCheckpoint = new("leader.checkpoint", RuleKind.Routine);
     internal static readonly NodeRule LeaderEndDelay = new("leader.end-delay", RuleKind.Routine);
     internal static readonly NodeRule LeaderHung = new("leader.hung", RuleKind.Routine);

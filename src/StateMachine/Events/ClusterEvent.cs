@@ -163,6 +163,10 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Lsn? ForkLsn { get; init; }
 
+    /// <summary>The candidate from which the winner tries to fetch more WAL before its promotion. Left out if there is none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public NodeName? WalSource { get; init; }
+
     /// <summary>Registered nodes with data that had not answered, by name.</summary>
     public ImmutableArray<NodeName> Unanswered { get; init; } = [];
 }

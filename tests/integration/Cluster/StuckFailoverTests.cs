@@ -156,6 +156,39 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
         Assert.Same(repaired, await cluster.PrimaryAsync());
     });
 
+    [Fact]
+    public Task Strict_winner_fetches_wal_from_the_only_other_standby_which_then_needs_no_rewind() => TestCluster.RunAsync(ThreeCopies, async cluster =>
+    {
+        // An election waits only a second for answers, so on a busy machine it can miss the standby that is ahead.
+        for (int attempt = 1; !await FailsOverWithCatchUpAsync(cluster); attempt++)
+        {
+            Assert.True(attempt < 3, "no election named a WAL source");
+            await cluster.FormAsync();
+        }
+    });
+
+    private async Task<bool> FailsOverWithCatchUpAsync(TestCluster cluster)
+    {
+        TestNode synchronous = await cluster.StrictStandbyAsync(), old = await cluster.PrimaryAsync();
+        TestNode ahead = cluster.DataNodes.Single(node => node != old && node != synchronous);
+        int postmaster = ahead.PostmasterId();
+        int sender = await old.SqlAsync<int>("SELECT pid FROM pg_stat_replication WHERE sync_state = 'sync'");
+        // The agent would replace the synchronous standby. Its lease lasts long enough for the next steps.
+        old.KillAgent();
+        ProcessControl.Signal(sender, ProcessControl.SigStop);
+        await old.SqlAsync("SET synchronous_commit = local; CREATE TABLE unconfirmed AS SELECT 1");
+        await Wait.UntilAsync("the asynchronous standby to be ahead", async () => await ahead.TrySqlAsync("TABLE unconfirmed") is 1);
+        ProcessControl.Signal(sender, ProcessControl.SigKill);
+        old.Crash();
+
+        await CommitsAsync(cluster, old, "the crash");
+        Assert.Same(synchronous, await cluster.PrimaryAsync());
+        if (!(await synchronous.GetAsync("/events?limit=1000")).Body.Contains("wal_source", StringComparison.Ordinal)) return false;
+        Assert.Equal(1, await synchronous.SqlAsync("TABLE unconfirmed"));
+        Assert.Equal(postmaster, ahead.PostmasterId());
+        return true;
+    }
+
     private static Task EveryNodeHasAsync(TestCluster cluster, string name, string value) => Wait.UntilAsync($"{name} on every node", async () =>
         (await cluster.WhereAsync(async node => !node.IsWitness && value.Equals(await node.TrySqlAsync($"SHOW {name}")))).Length == cluster.DataNodes.Count);
 

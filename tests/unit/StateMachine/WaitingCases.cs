@@ -52,6 +52,7 @@ internal static class WaitingCases
         ["leader.apply-first"] =
             (60, "leader.promote", Winner(Detached with { EndOfWal = new(1UL << 32) }, Alone) with { ReplayedAtMs = Now }),
         ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped) with { UnheardStandbys = (B, Now) }),
+        ["leader.catch-up"] = (5, "leader.catch-up", TestCluster.Holding(View(B, Streaming with { Upstream = new("c") }, [Strict, ElectBehind]))),
         ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing)),
         ["leader.refused as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Refusing)),
         ["leader.starting"] = (300, "leader.start-timeout", Leader(Starting)),
@@ -156,6 +157,8 @@ internal static class WaitingCases
     private static void Pause(TestCluster cluster) => Set("""{"pause":true}""")(cluster);
 
     private static void Strict(TestCluster cluster) => Set("""{"synchronous_mode":true,"synchronous_mode_strict":true}""")(cluster);
+
+    private static void ElectBehind(TestCluster cluster) => CatchUpTests.Elect(cluster, static stand => stand);
 
     private static void AskDemotion(TestCluster cluster) => Set("""{"standby_cluster":{"host":"far"}}""")(cluster);
 

@@ -1,0 +1,55 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>The synchronous standby b wins an election in which the asynchronous standby c has more WAL.</summary>
+public sealed class CatchUpTests
+{
+    private static readonly NodeName B = new("b"), C = new("c");
+    private static readonly StandbyServer Behind = new(new(1), new(1000), new(1000), null, false, []);
+
+    internal static void Elect(TestCluster cluster, Func<StandForElection, StandForElection> change)
+    {
+        cluster.Accept(new SetSyncState(cluster.Lease.Epoch, cluster.State.Sync.Version, new("a"), [new(B, TestCluster.Data("b"))], 0));
+        cluster.Expire();
+        cluster.Accept(change(cluster.Stand("c", 2000)));
+        cluster.Accept(cluster.Stand("b", 1000));
+        cluster.Renew(1000);
+    }
+
+    private static NodeView Winner(Func<StandForElection, StandForElection> change, string strict = "true")
+    {
+        TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
+        cluster.Accept(new PatchConfig($$"""{"synchronous_mode":true,"synchronous_mode_strict":{{strict}}}""", 0));
+        Elect(cluster, change);
+        NodeView view = TestCluster.Holding(TestCluster.Marked(cluster.View(B, Behind)));
+        return view with { VacancyAtMs = view.NowMs };
+    }
+
+    [Fact]
+    public void Winner_follows_the_source_until_it_has_the_wal_and_then_disconnects()
+    {
+        NodeView view = Winner(static stand => stand);
+        Assert.Equal(new RunAction(new FollowAction(C)), Assert.Single(NodeDecisions.Decide(view).Effects));
+
+        view = view with { LastAction = new(ActionKind.Follow, true, "", view.NowMs, NodeDecisions.ContextOf(view.State)) };
+        StandbyServer following = Behind with { Upstream = C }, caughtUp = following with { EndOfWal = new(2000) };
+        Assert.Empty(NodeDecisions.Decide(view with { Server = following }).Effects);
+        Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(NodeDecisions.Decide(view with { Server = caughtUp }).Effects));
+        Assert.Equal("leader.sync-names", NodeDecisions.Decide(view).Rule.Id);
+    }
+
+    [Fact]
+    public void Winner_fetches_nothing_that_is_unneeded_or_of_doubtful_origin() => Assert.All(
+    [
+        Winner(static stand => stand, strict: "false"),
+        Winner(static stand => stand with { EndOfWal = new(1000) }),
+        Winner(static stand => stand with { Continuity = DataContinuity.Restarted }),
+        Winner(static stand => stand with { Continuity = DataContinuity.Reverted }),
+        Winner(static stand => stand with { Timeline = new(2), History = [new(new(1), new(900))] }),
+    ], static view => Assert.StartsWith("leader.sync-", NodeDecisions.Decide(view).Rule.Id, StringComparison.Ordinal));
+}
