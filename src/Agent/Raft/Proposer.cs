@@ -17,12 +17,13 @@ namespace Patroni.Raft.Agent.Raft;
 /// <summary>Makes proposals: ids, retries with the same id, and no second copy of a command that is under way.</summary>
 public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
 {
+    private const long QuietMs = 5_000;
     private readonly ulong proposer = NewNumber();
     private ImmutableHashSet<Command> underWay = [];
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(200);
     private readonly Lock refusalsLock = new();
     private RefusalBackoff refusals = RefusalBackoff.Empty;
-    private long sequence;
+    private long sequence, quietUntilMs;
 
     /// <summary>How long a proposal took until its outcome was known; must not block.</summary>
     public event Action<TimeSpan>? Committed;
@@ -91,7 +92,13 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         }
         catch (ClusterUnavailableException error)
         {
-            LogUnavailable(command.GetType().Name, error.Message);
+            // Without a quorum every request fails, several times a second.
+            long nowMs = BootClock.NowMs;
+            if (nowMs >= Interlocked.Read(ref quietUntilMs))
+            {
+                Interlocked.Exchange(ref quietUntilMs, nowMs + QuietMs);
+                LogUnavailable(command.GetType().Name, error.Message);
+            }
         }
         catch (Exception error)
         {
