@@ -45,7 +45,7 @@ public sealed class BlockedPortTests
         await using Workload workload = await Workload.StartAsync(cluster, 1);
 
         cluster.Network.RefusePostgres(primary.Number);
-        await Wait.UntilAsync("the primary to report it", async () => (await cluster.NoteOfAsync(primary))?.Contains("it stays primary") == true);
+        await Wait.UntilAsync("the primary to report it", async () => (await cluster.NoteOfAsync(primary))?.Contains("stays primary") == true);
         cluster.Network.BlockPort(raftLeader.Number, NodeNetwork.RaftPort);
         // Each renewal is a proposal. Together they outlast the lease and primary_stall_timeout.
         HashSet<string?> renewals = [];

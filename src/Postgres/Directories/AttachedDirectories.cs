@@ -224,12 +224,12 @@ public static partial class AttachedDirectories
                 : WalName().IsMatch(name) || name is FailedDirectories.MarkName or ProbeName;
             if (!known)
                 throw new IOException(
-                    $"cannot use {directory.Path} for WAL: it contains {name}, which is not a WAL file; empty the "
-                        + "directory, or set waldir to another directory");
+                    $"cannot use {directory.Path} for WAL: it contains {name}, which is not a WAL file; "
+                        + "set waldir to another directory, or move the files away if no other server uses them");
             if (name.Length == 24 && directory.Proof != 0 && SystemOf(entry) is { } system && system != directory.Proof)
                 throw new IOException(
                     $"cannot use {directory.Path} for WAL: {name} has system identifier {system}, but this node's was "
-                        + $"{directory.Proof}; empty the directory, or set waldir to another directory");
+                        + $"{directory.Proof}; set waldir to another directory, or move the files away if no other server uses them");
         }
     }
 

@@ -53,7 +53,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         Libc.Identify(inUse) is not { } found ? $"there is no data directory {inUse} on this machine"
         : found.Owner != Libc.GetEuid() ? $"{inUse} belongs to another user: run this command as the owner, for example "
             + "with sudo -u postgres"
-        : Directory.Exists(DataDir) && Note is null ? $"{DataDir} already exists and was not created by patroni-raft; move it elsewhere"
+        : Directory.Exists(DataDir) && Note is null ? $"{DataDir}, the directory for the restored copy, already exists and was not created by patroni-raft; move it elsewhere"
         : null;
 
     /// <summary>What there is.</summary>
@@ -280,7 +280,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         bool isThere = Directory.Exists(DataDir);
         if (isThere)
         {
-            if (note is null) return $"{DataDir} already exists and was not created by patroni-raft; move it elsewhere";
+            if (note is null) return $"{DataDir}, the directory for the restored copy, already exists and was not created by patroni-raft; move it elsewhere";
             // Whoever was told to take it must not take what is being removed.
             if (note.KeptAt.Length > 0) Write(note = note with { KeptAt = "" });
             if (Controller.Fence(FenceLimit).Proof is null) return $"the processes in {DataDir} could not be killed";

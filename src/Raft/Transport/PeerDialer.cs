@@ -109,7 +109,7 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
 
             throw new IOException(
                 $"{RaftAddress.Format(peer)} rejected this node's certificate (raft.tls.certfile), which is not signed by "
-                    + "the CA in raft.tls.cafile.",
+                    + "the CA in this node's raft.tls.cafile. Install a certificate signed by that CA.",
                 new AuthenticationException(e.Message, e));
         }
     }

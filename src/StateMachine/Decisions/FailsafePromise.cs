@@ -99,7 +99,7 @@ public static class FailsafePromises
     private static string? Refusal(FailsafeListener listener, FailsafeQuestion question)
     {
         ClusterState state = listener.State;
-        if (question.TtlMs <= 0) return $"the requested failsafe period of {question.TtlMs} ms is not valid";
+        if (question.TtlMs <= 0) return $"the requested failsafe period of {question.TtlMs} ms must be greater than 0";
         if (question.TtlMs > LongestMs(state)) return $"the requested failsafe period of {question.TtlMs} ms exceeds the current ttl of {LongestMs(state)} ms";
         if (WhyEnding(state) is { } asked) return asked;
         if (question.Name == listener.Self) return $"{listener.Self} cannot acknowledge its own failsafe request";

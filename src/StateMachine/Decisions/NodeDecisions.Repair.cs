@@ -71,7 +71,7 @@ public static partial class NodeDecisions
             new Propose(new ClaimReclone(view.Self, (view.Data as PresentData)?.Incarnation ?? default)))
         : Decision.Wait(NodeRule.RejoinTurn, holder == view.Self
             ? $"{reason}; the re-clone starts when the agent reaches the Raft group"
-            : $"{reason}; the re-clone starts when {holder} runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
+            : $"{reason}; the re-clone starts when {holder} has finished its own re-clone and runs again, because only one member at a time may remove its data; {HowToReclone(view)}");
 
     /// <summary>The permit for a case in which <see cref="DataPermits.Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
     private static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>

@@ -155,7 +155,7 @@ public static partial class NodeDecisions
             return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.
         if (view is { CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
-            return Decision.Do(NodeRule.ActionSourceLost, $"cancelling the {action} operation from {source}, because {led.Lease.Holder} is now the leader", new CancelAction());
+            return Decision.Do(NodeRule.ActionSourceLost, $"cancelling the {action} operation that copies data from {source}, because {led.Lease.Holder} is now the leader", new CancelAction());
         return Decision.Wait(NodeRule.ActionRunning, $"the {action} operation is in progress");
     }
 

@@ -76,7 +76,7 @@ public static class Situations
             reasons.Add(state.Settings.Pause
                 ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover until you run 'patroni-raft resume'"
                 : $"the cluster was resumed, but {lease.Holder} still has the non-expiring lease of the cluster pause. "
-                    + $"If {lease.Holder} is down, make sure that its PostgreSQL is stopped and run 'patroni-raft raft expire'");
+                    + $"If {lease.Holder} is down, make sure that its PostgreSQL is stopped and run 'patroni-raft raft expire {lease.Holder}'");
         else if (age >= lease.TtlMs)
             reasons.Add(
                 $"the lease was renewed {EventSentences.Seconds(age)} ago, more than its ttl of {EventSentences.Seconds(lease.TtlMs)}: the lease expires when "

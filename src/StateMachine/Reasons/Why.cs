@@ -112,7 +112,7 @@ internal static class Why
     public static readonly With<NodeName, long> RestartedSinceRelease = new("lease.restarted",
         "The release of the lease is out of date: the agent of {0} restarted and renewed the lease at Raft log index {1}.");
     public static readonly With<NodeName> Unbounded = new("lease.unbounded",
-        "The lease of {0} became non-expiring in a cluster pause. Only 'patroni-raft raft expire' can revoke the lease.");
+        "The lease of {0} became non-expiring in a cluster pause. Only 'patroni-raft raft expire {0}' can revoke the lease.");
     public static readonly With<NodeName, long> Bounded = new("lease.bounded",
         "The lease of {0} cannot be revoked, because {0} may still accept writes. The lease expires {1} ms after its last renewal.");
     public static readonly With<NodeName> HolderReports = new("lease.holder-reports",
@@ -125,7 +125,7 @@ internal static class Why
         "{0} must renew its lease (epoch {1}) before PostgreSQL may accept writes.");
     public static readonly Plain NoTimeline = new("promotion.no-timeline", "The timeline is missing.");
     public static readonly With<TimelineId, TimelineId, Lsn> ImpossibleFork = new("promotion.impossible-fork",
-        "Timeline {0} cannot have forked from timeline {1} at {2}.");
+        "The promotion was not recorded: timeline {0} cannot have forked from timeline {1} at {2}.");
     public static readonly With<TimelineId, TimelineId, NodeName> TimelineBelow = new("promotion.timeline-below",
         "Timeline {0} is below {1}, to which {2} was promoted.");
     public static readonly With<TimelineId, NodeName, TimelineId, Lsn> TimelineTaken = new("promotion.timeline-taken",
@@ -245,7 +245,7 @@ internal static class Why
         "A quorum of {0} is invalid for {1} synchronous standbys.");
     public static readonly With<NodeName> LeaderAsStandby = new("sync.leader-as-standby", "The leader {0} cannot be its own standby.");
     public static readonly With<NodeName> StandbyWithoutData = new("sync.no-data", "The synchronous standby {0} has no data.");
-    public static readonly With<NodeName> StandbysNotSorted = new("sync.not-sorted", "The synchronous standbys are not sorted by name, or {0} is named twice.");
+    public static readonly With<NodeName> StandbysNotSorted = new("sync.not-sorted", "Internal error: the proposed synchronous standbys are not sorted by name, or {0} is named twice.");
     public static readonly With<NodeName, NodeName> SetIsPledged = new("sync.pledged",
         "{0} could not reach {1} and has disconnected. The synchronous set cannot change until {1} renews its lease or a new leader is"
             + " elected.");
