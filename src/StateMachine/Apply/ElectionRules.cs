@@ -61,6 +61,7 @@ public static class ElectionRules
         Stand? nearest = vacancy.Stands.Values
             .Where(other => other.Node != winner.Node && other.Timeline == winner.Timeline && other.History.SequenceEqual(winner.History)
                 && other.Continuity == DataContinuity.Continuous
+                && state.Members.GetValueOrDefault(other.Node) is { } member && !MemberTags.Of(member.Report).NoSync
                 && Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, other, winner.Timeline) is null)
             .MinBy(static other => (Lsn)other.EndOfWal);
         return nearest is not null && nearest.EndOfWal > winner.EndOfWal ? nearest.Node : null;

@@ -10,8 +10,8 @@ namespace Patroni.Raft.StateMachine.Decisions;
 /// </summary>
 internal static class CatchUpRules
 {
-    /// <summary>Counted from the start of the election. The winner has every acknowledged commit without this step.</summary>
-    private const long LimitMs = 5_000;
+    /// <summary>The winner has every acknowledged commit without this step.</summary>
+    private const long LimitMs = 3_000;
 
     /// <summary>The member that the election of the current lease named as the source, or null.</summary>
     public static CandidateVerdict? Source(ClusterState state) =>
@@ -20,17 +20,22 @@ internal static class CatchUpRules
             ? won.Candidates.FirstOrDefault(candidate => candidate.Node == source)
             : null;
 
+    /// <summary>Whether there is a source and little to replay. PostgreSQL streams only after it has replayed its own WAL.</summary>
+    public static bool IsNear(NodeView view, StandbyServer standby) =>
+        Source(view.State) is { } source && Lsn.Lag(standby.ReplayLsn, source.EndOfWal) <= NodeDecisions.LittleWalBytes;
+
     /// <summary>The winner's next step; null when the promotion can go ahead.</summary>
     public static Decision? Decide(NodeView view, StandbyServer standby)
     {
         if (standby.AppliesLate || Source(view.State) is not { } source) return null;
         ActionResult? last = view.LastAction?.Context == NodeDecisions.ContextOf(view.State) ? view.LastAction : null;
-        bool isWanted = standby.ReachedLsn < (Lsn)source.EndOfWal && view.NowMs - view.VacancyAtMs < LimitMs;
+        bool isBehind = standby.ReachedLsn < (Lsn)source.EndOfWal;
         string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
-        if (standby.Upstream is null && last is null && isWanted)
+        // Following would bring back a restore_command that hangs.
+        if (standby is { Upstream: null, Recovery.WithoutArchiveSinceMs: null } && last is null && isBehind && IsNear(view, standby))
             return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));
         if (standby.Upstream != source.Node || last is { Succeeded: false }) return null;
-        return isWanted
+        return isBehind && view.NowMs - last?.EndedMs < LimitMs
             ? Decision.Wait(NodeRule.LeaderCatchUp, reason)
             : Decision.Do(NodeRule.LeaderCatchUp, $"disconnecting from {source.Node} before the promotion", new RunAction(new FollowAction(null)));
     }

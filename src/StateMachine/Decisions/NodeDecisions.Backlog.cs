@@ -13,7 +13,7 @@ public static partial class NodeDecisions
     /// So little is applied well within the time of a promotion, and not before the next look, however late that comes. What was received may end within a
     /// record, and is never applied to its end.
     /// </summary>
-    private const long LittleWalBytes = 256 * 1024 * 1024;
+    internal const long LittleWalBytes = 256 * 1024 * 1024;
 
     /// <summary>A replay that stands still for so long waits for something that only a promotion ends, such as a pause.</summary>
     private const long StandstillMs = 60_000;
@@ -21,9 +21,9 @@ public static partial class NodeDecisions
     /// <summary>What comes before the promotion of a standby that has much to apply; null when nothing does, or nothing more.</summary>
     private static Decision? ApplyFirst(NodeView view, StandbyServer standby)
     {
-        // Only CatchUpRules also points a standby anywhere between its election and its promotion.
+        if (!standby.AppliesLate && CatchUpRules.IsNear(view, standby)) return null;
+        // Nothing else points a standby anywhere between its election and its promotion.
         ActionResult? ended = view.LastAction is { Kind: ActionKind.Follow } last && last.Context == ContextOf(view.State) ? last : null;
-        if (!standby.AppliesLate && CatchUpRules.Source(view.State) is not null) ended = null;
         if (ended is null && standby.AppliesLate)
         {
             return Decision.Do(NodeRule.LeaderEndDelay, "turning off recovery_min_apply_delay to replay the delayed WAL before the promotion",

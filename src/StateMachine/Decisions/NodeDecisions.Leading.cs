@@ -83,6 +83,11 @@ public static partial class NodeDecisions
                 return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
             case PrimaryServer primary:
                 return ReportPromotion(view, lease, primary);
+            // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
+            case ServerStarting { Recovery.IsIdle: true } when !view.IsDetached && !IsPromotedHere(view)
+                && CatchUpRules.Source(view.State) is not null && !TooSoon(view, ActionKind.Restart):
+                return Decision.Do(NodeRule.LeaderCatchUp, "restarting PostgreSQL without an upstream before the promotion",
+                    new RunAction(new RestartAction(null, null)));
             case ServerStarting when !IsPromotedHere(view) && EndWithoutSql(view) is { } end:
                 return PromoteWithoutSql(view, lease, end);
             case ServerStarting starting when IsOverdue(view, starting.SinceMs):

@@ -217,7 +217,7 @@ internal sealed class StoryBuilder
             OutageNote = primaryLost is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, FormerHolder: var stalled } }
                 ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."
                 : null,
-            Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection), discarded),
+            Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection, promotion), discarded),
             Discarded = [.. discarded],
             Fenced = Fence,
             Former = Former is { } former ? Fate(former) : null,

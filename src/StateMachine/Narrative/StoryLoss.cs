@@ -34,7 +34,9 @@ internal static class StoryLoss
     /// <param name="elected">The election.</param>
     /// <param name="fence">What the guard of that primary did; null when nothing is known of it.</param>
     /// <param name="data">The life of its data that each member had reported when the election closed.</param>
-    public static LossVerdict Of(PrimaryLoss? loss, LeaderElected? elected, FenceFacts? fence, IReadOnlyDictionary<NodeName, Incarnation> data)
+    /// <param name="promotion">The winner's promotion, if it was reported.</param>
+    public static LossVerdict Of(PrimaryLoss? loss, LeaderElected? elected, FenceFacts? fence, IReadOnlyDictionary<NodeName, Incarnation> data,
+        Promotion? promotion)
     {
         if (loss is not { Opening: { FormerHolder: { } former } opening }) return Nothing(LossKind.NotApplicable, "Not applicable: there was no earlier primary.");
         if (elected is null)
@@ -42,6 +44,8 @@ internal static class StoryLoss
         bool HasOtherData(SyncMember member) =>
             member.Incarnation != Incarnation.None && data.GetValueOrDefault(member.Node) is var now && now != Incarnation.None && now != member.Incarnation;
         Lsn had = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.EndOfWal ?? default;
+        if (promotion is not null && elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.WalSource)?.Timeline == promotion.ParentTimeline)
+            had = Lsn.Max(had, promotion.ForkLsn);
         bool isNewGroup = elected.Epoch.Generation != opening.FormerEpoch.Generation;
         bool isReverted = elected.Continuity == DataContinuity.Reverted;
         // WAL after a fork is not the former primary's, however far it goes.

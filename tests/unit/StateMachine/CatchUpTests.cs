@@ -26,8 +26,7 @@ public sealed class CatchUpTests
         TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
         cluster.Accept(new PatchConfig($$"""{"synchronous_mode":true,"synchronous_mode_strict":{{strict}}}""", 0));
         Elect(cluster, change);
-        NodeView view = TestCluster.Holding(TestCluster.Marked(cluster.View(B, Behind)));
-        return view with { VacancyAtMs = view.NowMs };
+        return TestCluster.Holding(TestCluster.Marked(cluster.View(B, Behind)));
     }
 
     [Fact]
@@ -41,6 +40,18 @@ public sealed class CatchUpTests
         Assert.Empty(NodeDecisions.Decide(view with { Server = following }).Effects);
         Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(NodeDecisions.Decide(view with { Server = caughtUp }).Effects));
         Assert.Equal("leader.sync-names", NodeDecisions.Decide(view).Rule.Id);
+    }
+
+    [Fact]
+    public void Winner_that_ended_its_apply_delay_still_replays_its_backlog_first()
+    {
+        NodeView view = Winner(static stand => stand with { EndOfWal = new(2UL << 32) });
+        view = view with
+        {
+            Server = Behind with { EndOfWal = new(1UL << 32) },
+            LastAction = new(ActionKind.Follow, true, "", view.NowMs, NodeDecisions.ContextOf(view.State)),
+        };
+        Assert.Equal("leader.apply-first", NodeDecisions.Decide(view).Rule.Id);
     }
 
     [Fact]

@@ -52,7 +52,8 @@ internal static class WaitingCases
         ["leader.apply-first"] =
             (60, "leader.promote", Winner(Detached with { EndOfWal = new(1UL << 32) }, Alone) with { ReplayedAtMs = Now }),
         ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped) with { UnheardStandbys = (B, Now) }),
-        ["leader.catch-up"] = (5, "leader.catch-up", TestCluster.Holding(View(B, Streaming with { Upstream = new("c") }, [Strict, ElectBehind]))),
+        ["leader.catch-up"] = (3, "leader.catch-up",
+            TestCluster.Holding(View(B, Streaming with { Upstream = new("c") }, [Strict, ElectBehind])).Did(ActionKind.Follow)),
         ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing)),
         ["leader.refused as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Refusing)),
         ["leader.starting"] = (300, "leader.start-timeout", Leader(Starting)),
@@ -140,6 +141,9 @@ internal static class WaitingCases
 
     private static NodeView Failed(this NodeView view, ActionKind kind) =>
         view with { LastAction = new(kind, false, "failed", Now, NodeDecisions.ContextOf(view.State)) };
+
+    private static NodeView Did(this NodeView view, ActionKind kind) =>
+        view with { LastAction = new(kind, true, "", Now, NodeDecisions.ContextOf(view.State)) };
 
     private static NodeView Ending(this NodeView view) => view with { ShutdownRequested = true, ShutdownAtMs = Now };
 
