@@ -370,7 +370,7 @@ public sealed partial class ActionExecutor(
 
     [LoggerMessage(Level = LogLevel.Error,
         Message = "Could not archive {Left} WAL files left from this node's time as primary ({Reason}). The archive may "
-            + "have a permanent gap that breaks point-in-time recovery. Take a new base backup")]
+            + "have a permanent gap that breaks point-in-time recovery. Fix archive_command, then take a new base backup")]
     private partial void LogNotArchived(int left, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive contains a timeline that does not belong to this "

@@ -16,6 +16,7 @@ namespace Patroni.Raft.Agent.Node;
 internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger log)
 {
     private const long DoubtToldMs = 60_000;
+    private readonly IncidentTracker incidents = new();
     private long groupSeenMs = BootClock.NowMs;
     private NodeRule? lastRule;
     private LogLevel? loggedLevel;
@@ -54,6 +55,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         string refusal = (view.Server as ServerRefusing)?.Reason ?? "";
         if (refusal != lastRefusal && refusal.Length > 0) LogTrouble(refusal);
         lastRefusal = refusal;
+        if (incidents.Next(view) is { } incident) LogTrouble(incident);
         if (decision.Rule != lastRule) (lastRule, RuleSinceMs, loggedLevel) = (decision.Rule, view.NowMs, null);
         LogLevel level = LogPolicy.OfDecision(decision.Rule, view.NowMs - RuleSinceMs);
         if (level == loggedLevel) return;
@@ -108,8 +110,9 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         };
         if (stall is not null && stall != lastStall) LogTrouble(stall);
         lastStall = stall;
-        // The temporary server of a bootstrap has no role in the cluster.
-        if (view.Report.Role != lastRole && view.RunningAction != ActionKind.Initialize)
+        // The temporary server of a bootstrap has no role in the cluster. A former primary reports its role while it is stopped.
+        if (view.Report.Role != lastRole && view.RunningAction != ActionKind.Initialize
+            && (view.Report.Role != PostgresRole.Primary || view.Server is PrimaryServer))
         {
             LogRole(view.Report.Role);
             lastRole = view.Report.Role;
