@@ -219,7 +219,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         proof.Require(settings.DataDir);
         string kept = Note?.KeptAt ?? "";
         if (!kept.StartsWith(inUse + ".", StringComparison.Ordinal) || Path.Exists(kept)) throw new IOException(
-            $"the previous data directory cannot be kept at '{kept}'");
+            $"cannot move the previous data directory to '{kept}': the path already exists or does not start with '{inUse}.'");
         foreach (string file in Directory.EnumerateFiles(DataDir).Where(IsOfNode)) File.Delete(file);
         foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) DurableFile.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
         mark.Write(DataDir);

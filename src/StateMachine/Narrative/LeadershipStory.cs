@@ -42,7 +42,7 @@ public sealed record LeadershipStory
     public WinningRule? Decision { get; init; }
     /// <summary>How long each phase took.</summary>
     public required StoryPhases Phases { get; init; }
-    /// <summary>The part of the outage that <see cref="Phases"/> does not measure; null unless the primary stalled.</summary>
+    /// <summary>The part of the outage that <see cref="Phases"/> does not measure; null if there is none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? OutageNote { get; init; }
     /// <summary>What could be lost.</summary>

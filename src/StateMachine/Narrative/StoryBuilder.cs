@@ -216,6 +216,7 @@ internal sealed class StoryBuilder
             Phases = Phases(),
             OutageNote = primaryLost is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, FormerHolder: var stalled } }
                 ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."
+                : IsAfterNewGroup ? "The time without a primary may exclude the outage before the Raft group was re-created."
                 : null,
             Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection, promotion), discarded),
             Discarded = [.. discarded],
@@ -235,6 +236,9 @@ internal sealed class StoryBuilder
         return [.. at < 0 ? steps.Append(told) : steps.Take(at).Append(told).Concat(steps.Skip(at))];
     }
 
+    private bool IsAfterNewGroup =>
+        opening is { FormerEpoch.IsKnown: true } && elected is not null && elected.Epoch.Generation != opening.FormerEpoch.Generation;
+
     private string Headline(NodeName? to)
     {
         string who = to is { } winner ? winner.ToString() : "no member";
@@ -248,6 +252,7 @@ internal sealed class StoryBuilder
             (VacancyReason.Switchover or VacancyReason.Failover, var from) when to is null => $"{from} stepped down on request, and no member took over",
             (VacancyReason.Switchover, var from) => $"switchover from {from} to {who}",
             (VacancyReason.Failover, var from) => $"manual failover from {from} to {who}",
+            (VacancyReason.Shutdown, _) when IsAfterNewGroup => $"the Raft group was re-created, and {who} was elected",
             (VacancyReason.Shutdown, var from) => $"{from} was shut down, and {who} took over",
             (VacancyReason.Fenced, var from) => $"an operator fenced {from}, and {who} took over",
             (VacancyReason.StandbysDetached, var from) => $"the synchronous standbys lost contact with {from}, and {who} took over before the lease expired",

@@ -250,7 +250,7 @@ internal static class Why
         "{0} could not reach {1} and has disconnected. The synchronous set cannot change until {1} renews its lease or a new leader is"
             + " elected.");
     public static readonly With<int, int> BlocksLater = new("level.blocks",
-        "Recording blocked commits needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
+        "Reporting commits blocked by synchronous_mode_strict needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
     public static readonly With<int, int> DataSafetyLater = new("level.data-safety",
         "This command needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
     public static readonly With<NodeName> AnotherReclones = new("member.reclone-turn",

@@ -17,7 +17,7 @@ public sealed class ParameterTests(SharedCluster shared)
         string before = (await cluster.Nodes[0].GetAsync("/config")).Body;
         foreach ((string name, string value, string told) in new[]
         {
-            ("work_men", "8MB", "did you mean 'work_mem'?"), ("work_mem", "1kB", "from 64 kB"), ("work_mem", "8XB", "\"8XB\""),
+            ("work_men", "8MB", "did you mean 'work_mem'?"), ("work_mem", "1kB", "64 kB to"), ("work_mem", "8XB", "\"8XB\""),
             ("bytea_output", "octal", "escape, hex"),
             ("wal_keep_segmets", "40", "did you mean"), ("shared_preload_libraries", "no_such_library", "no_such_library"),
             ("ssl", "on", "server.crt"),
