@@ -14,10 +14,16 @@ internal static class CheckVerb
     {
         var name = new Argument<string>("NAME") { Description = "Name of the check" };
         name.AcceptOnlyFromAmong([.. ClusterChecks.All.Select(static check => check.Name)]);
-        var warning = new Option<string?>("--warning", "-w") { Description =
-            "Report WARNING if the value is outside this range: [@][start:][end]", HelpName = "RANGE" };
-        var critical = new Option<string?>("--critical") { Description =
-            "Report CRITICAL if the value is outside this range", HelpName = "RANGE" };
+        var warning = new Option<string?>("--warning", "-w")
+        {
+            Description =
+            "Report WARNING if the value is outside this range: [@][start:][end]", HelpName = "RANGE"
+        };
+        var critical = new Option<string?>("--critical")
+        {
+            Description =
+            "Report CRITICAL if the value is outside this range", HelpName = "RANGE"
+        };
         var member = new Option<string?>("--member", "-m")
         { Description = "Member to check. By default, node_* checks query the first REST API address", HelpName = "NAME" };
         var command = new Command(Name, "Run a Nagios or Icinga check (exit code 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN)")

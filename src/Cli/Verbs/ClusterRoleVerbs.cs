@@ -78,8 +78,10 @@ internal static class ClusterRoleVerbs
     {
         var (name, force, patience) = (ClusterVerb.ClusterName(), ClusterVerb.Force(), Patience());
         var token = new Option<string?>("--token")
-        { Description =
-            "Token printed by demote-cluster. Wait for all WAL of the demoted cluster before promoting", HelpName = "TOKEN" };
+        {
+            Description =
+            "Token printed by demote-cluster. Wait for all WAL of the demoted cluster before promoting", HelpName = "TOKEN"
+        };
         var command = new Command("promote-cluster", "Promote cluster, make it run standalone") { name, force, patience, token };
         command.SetAction((parsed, stop) => RunAsync(client, parsed, parsed.GetValue(name),
             new(null, parsed.GetValue(force), TimeSpan.FromSeconds(parsed.GetValue(patience) ?? DefaultSeconds)) { Token = parsed.GetValue(token) }, terminal,

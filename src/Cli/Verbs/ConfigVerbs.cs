@@ -17,10 +17,16 @@ internal static class ConfigVerbs
     private static Command Show(ClientOptionSet client, Terminal terminal)
     {
         var name = ClusterVerb.ClusterName();
-        var effective = new Option<bool>("--effective") { Description =
-            "Show the effective settings of this node and the source of each value" };
-        var node = new Option<string?>("--name") { Description =
-            "Name of this node, if the configuration file describes several nodes" };
+        var effective = new Option<bool>("--effective")
+        {
+            Description =
+            "Show the effective settings of this node and the source of each value"
+        };
+        var node = new Option<string?>("--name")
+        {
+            Description =
+            "Name of this node, if the configuration file describes several nodes"
+        };
         var command = new Command("show-config", "Show cluster configuration") { name, ClusterVerb.Group(), effective, node };
         command.SetAction(async (parsed, stop) =>
         {

@@ -16,8 +16,11 @@ internal static class EventsVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var follow = new Option<bool>("--follow", "-f") { Description =
-            "Keep printing new events. Reconnect to another node if a node fails" };
+        var follow = new Option<bool>("--follow", "-f")
+        {
+            Description =
+            "Keep printing new events. Reconnect to another node if a node fails"
+        };
         var since = new Option<string?>("--since")
         { Description = "Show only events after this event number, time (ISO 8601) or age (15m, 2h)", HelpName = "ID|TIME|AGE" };
         var limit = new Option<int?>("--limit")
@@ -28,8 +31,10 @@ internal static class EventsVerb
             DefaultValueFactory = _ => "pretty"
         };
         var audit = new Option<bool>("--audit")
-        { Description =
-            "Show only operator requests, with user, address and reason. Requires credentials for changing the cluster" };
+        {
+            Description =
+            "Show only operator requests, with user, address and reason. Requires credentials for changing the cluster"
+        };
         format.AcceptOnlyFromAmong("pretty", "json");
         var command = new Command("events", "Show the event log of the cluster") { follow, since, limit, audit, format };
         command.SetAction(async (parsed, stop) =>

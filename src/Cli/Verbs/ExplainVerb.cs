@@ -26,8 +26,11 @@ internal static class ExplainVerb
             Arity = ArgumentArity.ZeroOrOne,
             CustomParser = Values.WholeNumber<int>("N"),
         };
-        var epoch = new Option<string?>("--epoch") { Description =
-            "Explain the leader change that started this epoch, for example 1.415", HelpName = "EPOCH" };
+        var epoch = new Option<string?>("--epoch")
+        {
+            Description =
+            "Explain the leader change that started this epoch, for example 1.415", HelpName = "EPOCH"
+        };
         var timeline = new Option<long?>("--timeline")
         {
             Description = "Explain the leader change that created this timeline",

@@ -23,17 +23,26 @@ internal static class MigrateVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var check = new Option<string?>("--check") { Description =
-            "Check this Patroni configuration file and write a converted copy", HelpName = "FILE" };
+        var check = new Option<string?>("--check")
+        {
+            Description =
+            "Check this Patroni configuration file and write a converted copy", HelpName = "FILE"
+        };
         var dynamic = new Option<string?>("--dcs")
-        { Description =
-            "File with the output of 'patronictl show-config' (default: query the running cluster)", HelpName = "FILE" };
+        {
+            Description =
+            "File with the output of 'patronictl show-config' (default: query the running cluster)", HelpName = "FILE"
+        };
         var output = new Option<string?>("--output", "-o")
-        { Description =
-            $"Path of the converted file, which must not exist (default: {Configurations}/SCOPE.yml)", HelpName = "FILE" };
+        {
+            Description =
+            $"Path of the converted file, which must not exist (default: {Configurations}/SCOPE.yml)", HelpName = "FILE"
+        };
         var leave = new Option<string?>("--leave")
-        { Description = "After a return to Patroni: stop the guard and set aside the Raft log of the node that FILE "
-            + "configures", HelpName = "FILE" };
+        {
+            Description = "After a return to Patroni: stop the guard and set aside the Raft log of the node that FILE "
+            + "configures", HelpName = "FILE"
+        };
         var command = new Command("migrate",
             "Convert a Patroni configuration, or clean up after a return to Patroni")
             { check, dynamic, output, leave };

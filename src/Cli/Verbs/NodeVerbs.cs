@@ -79,8 +79,11 @@ internal static class NodeVerbs
     }
 
     private static Option<string?> NameOption() =>
-        new("--name") { Description =
-            "Name of this node. Selects the node if the configuration file describes several nodes", HelpName = "NAME" };
+        new("--name")
+        {
+            Description =
+            "Name of this node. Selects the node if the configuration file describes several nodes", HelpName = "NAME"
+        };
 
     private static Option<string[]> SetOption() =>
         new("--set")

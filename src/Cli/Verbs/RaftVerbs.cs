@@ -70,8 +70,11 @@ internal static class RaftVerbs
 
     private static Command Add(ClientOptionSet client, Terminal terminal)
     {
-        var address = new Argument<string>("ADDRESS") { Description =
-            "raft.self_addr (host:port) of the new voter. Its agent must be running with raft.join" };
+        var address = new Argument<string>("ADDRESS")
+        {
+            Description =
+            "raft.self_addr (host:port) of the new voter. Its agent must be running with raft.join"
+        };
         var name = new Option<string?>("--name") { Description = "Name of the new voter", HelpName = "NAME" };
         var force = ClusterVerb.Force();
         var command = new Command("add", "Add a voter to the Raft group") { address, name, force };
@@ -179,8 +182,11 @@ internal static class RaftVerbs
 
     private static Command Expire(ClientOptionSet client, Terminal terminal)
     {
-        var leader = new Argument<string>("LEADER") { Description =
-            "Name of the unreachable leader. PostgreSQL must be stopped on that node" };
+        var leader = new Argument<string>("LEADER")
+        {
+            Description =
+            "Name of the unreachable leader. PostgreSQL must be stopped on that node"
+        };
         var force = ClusterVerb.Force();
         var command = new Command("expire",
             "Revoke the lease of a leader that became unreachable during a cluster pause") { leader, force };
@@ -216,8 +222,11 @@ internal static class RaftVerbs
     {
         var file = new Argument<string?>("CONFIG")
         { Description = "Configuration file of this node. The agent must be stopped", Arity = ArgumentArity.ZeroOrOne };
-        var name = new Option<string?>("--name") { Description =
-            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
+        var name = new Option<string?>("--name")
+        {
+            Description =
+            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME"
+        };
         var force = ClusterVerb.Force();
         var command = new Command("force-new-cluster", "Recover from a lost quorum: make this stopped node the only voter") { file, name, force };
         command.SetAction(async (parsed, _) =>

@@ -13,10 +13,16 @@ internal static class RestoreVerb
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var to = new Option<string?>("--to") { Description = "Restore the transactions committed up to this time (ISO "
-            + "8601; local time if no time zone is given)", HelpName = "TIME" };
-        var named = new Option<string?>("--to-name") { Description =
-            "Restore to a point created with pg_create_restore_point()", HelpName = "POINT" };
+        var to = new Option<string?>("--to")
+        {
+            Description = "Restore the transactions committed up to this time (ISO "
+            + "8601; local time if no time zone is given)", HelpName = "TIME"
+        };
+        var named = new Option<string?>("--to-name")
+        {
+            Description =
+            "Restore to a point created with pg_create_restore_point()", HelpName = "POINT"
+        };
         var latest = new Option<bool>("--latest") { Description = "Restore to the end of the WAL archive" };
         var timeline = new Option<uint?>("--timeline")
         {
@@ -25,13 +31,19 @@ internal static class RestoreVerb
             CustomParser = Values.WholeNumber<uint>("--timeline"),
         };
         var before = new Option<string?>("--backup-before") { Description = "Start from a backup that ended before this time (ISO 8601)", HelpName = "TIME" };
-        var accept = new Option<bool>("--accept") { Description =
-            "Replace the cluster's data with the restored copy. The previous data directory is kept" };
+        var accept = new Option<bool>("--accept")
+        {
+            Description =
+            "Replace the cluster's data with the restored copy. The previous data directory is kept"
+        };
         var cancel = new Option<bool>("--cancel") { Description = "Delete the restored copy and leave the cluster unchanged" };
         var method = new Option<string?>("--method")
         { Description = "Section under bootstrap whose command restores the backup, if there are several", HelpName = "SECTION" };
-        var name = new Option<string?>("--name") { Description =
-            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME" };
+        var name = new Option<string?>("--name")
+        {
+            Description =
+            "Name of this node, if the configuration file describes several nodes", HelpName = "NAME"
+        };
         var force = ClusterVerb.Force();
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
             { to, named, latest, timeline, before, accept, cancel, method, name, force };

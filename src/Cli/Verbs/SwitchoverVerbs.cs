@@ -28,8 +28,11 @@ internal static class SwitchoverVerbs
         var scheduled = new Option<string?>("--scheduled") { Description = "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)" };
         var force = ClusterVerb.Force();
         var site = ClusterVerb.Site();
-        var check = new Option<bool>("--check") { Description =
-            "Dry run: check the preconditions and show warnings. Exit with 1 if the switchover would be refused" };
+        var check = new Option<bool>("--check")
+        {
+            Description =
+            "Dry run: check the preconditions and show warnings. Exit with 1 if the switchover would be refused"
+        };
         var switchover = new Command("switchover", "Switchover to a replica") { name, ClusterVerb.Group(), site, leader, candidate, scheduled, force, check };
         switchover.SetAction((parsed, stop) =>
         {
@@ -44,8 +47,10 @@ internal static class SwitchoverVerbs
         var failoverForce = ClusterVerb.Force();
         var failoverSite = ClusterVerb.Site();
         var loss = new Option<bool>("--accept-data-loss")
-        { Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
-            + "was reverted to older data, or was promoted manually" };
+        {
+            Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
+            + "was reverted to older data, or was promoted manually"
+        };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };
         failover.SetAction((parsed, stop) => RunAsync(client, parsed, terminal, new Wish("failover", parsed.GetValue(failoverName), null,
