@@ -41,7 +41,7 @@ internal static class SiteVerbs
 
         yield return $"{scope} is a standby cluster.";
         yield return here;
-        if (site.Token is { } token) yield return $"Demotion token: {token}";
+        if (site.Token is { } token) yield return $"Demoted with token {token}";
         switch (site.Remote)
         {
             case { Address.Length: > 0 } remote when remote.SystemIdentifier != site.SystemIdentifier:

@@ -272,7 +272,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         Assert.Contains("timeline 1, WAL up to 0/4000060, replayed up to 0/4000028\n", (await api.RunAsync("dr status lab")).Output);
         Site("0/40000A0", Far(false, "0/40000A0"), rest: $", \"token\": \"{Token}\"");
         Assert.EndsWith(
-            $"Demotion token: {Token}\nRemote cluster: far:5432, standby, timeline 1, WAL up to 0/40000A0\nA promotion now would lose "
+            $"Demoted with token {Token}\nRemote cluster: far:5432, standby, timeline 1, WAL up to 0/40000A0\nA promotion now would lose "
                 + $"none of the remote cluster's WAL.\nThe remote cluster has all commits that this cluster acknowledged.\n", (await api.RunAsync("dr status")).Output);
         // More than the shutdown checkpoint: promote-cluster refuses there.
         Site("0/40000A0", Far(false, "0/4000160"), rest: $", \"token\": \"{Token}\"");
