@@ -13,6 +13,9 @@ internal static class AgentArguments
         string[] others = [.. args[..at], .. after];
         if (others is not ["run" or "witness", .. var rest]) return args;
         // The CONFIG argument takes precedence over -c.
-        return rest is [] or [['-', ..], ..] ? [others[0], file, .. rest] : others;
+        var hasConfig = others.Zip(rest).Any(static pair => !TakesValue(pair.First) && !pair.Second.StartsWith('-'));
+        return hasConfig ? others : [others[0], file, .. rest];
     }
+
+    private static bool TakesValue(string word) => word is "--name" or "--set" or "--reason" or "-d" or "--dcs" or "--dcs-url";
 }
