@@ -16,7 +16,7 @@ async function refreshEvents({ explain }) {
 }
 
 function showEvents() {
-  const wanted = byId('event-filter').value.trim().toLowerCase();
+  const wanted = /** @type {HTMLInputElement} */ (byId('event-filter')).value.trim().toLowerCase();
   const rows = eventLog.events.filter(event => `${event.sentence} ${event.rule}`.toLowerCase().includes(wanted));
   show(byId('events'), rows.length
     ? rows.map(event => el('li', { 'data-key': event.id },
