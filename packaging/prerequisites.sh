@@ -60,9 +60,8 @@ require_dotnet() {
 }
 
 # NativeAOT links with the C compiler's driver.
-require_linker() {
-  command -v gcc >/dev/null || command -v clang >/dev/null || require_package "a linker for the native binary" gcc zlib1g-dev
-}
+has_linker() { command -v gcc >/dev/null || command -v clang >/dev/null; }
+require_linker() { has_linker || require_package "a linker for the native binary" gcc zlib1g-dev; }
 
 # Prints the directory of the PostgreSQL server binaries: $PG_BIN_DIR, version 15, else the newest of 12 and up.
 find_postgres_bin() {
@@ -142,7 +141,8 @@ unpack() {
   say "Unpacking $what ..."
   packages=$(packages_of "$@")
   [ -n "$packages" ] || { update_lists >/dev/null 2>&1; packages=$(packages_of "$@"); }
-  unpack_packages "$dir" $packages && [ -x "$dir/$program" ] || cannot_unpack "$what" "$dir" "$@"
+  # Also the named packages that are installed: the caller expects all their programs in DIR.
+  unpack_packages "$dir" $(printf '%s\n' $packages "$@" | sort -u) && [ -x "$dir/$program" ] || cannot_unpack "$what" "$dir" "$@"
 }
 
 # Patroni and etcd of the distribution in PATH, to measure against and to come from: unpacked into DIR where they are not installed, because both packages would
@@ -178,7 +178,6 @@ require_backup_tools() {
   local program missing=''
   for program in pgbackrest barman barman-wal-archive; do command -v $program >/dev/null || missing=$program; done
   [ -n "$missing" ] || return 0
-  # Installed packages are not unpacked, so only a missing program shows that the download worked.
   unpack "pgBackRest with Barman" "$1" "usr/bin/$missing" pgbackrest barman barman-cli
   mkdir -p "$1/bin" || fail "cannot create $1/bin"
   for program in pgbackrest barman barman-wal-archive barman-wal-restore rsync; do
