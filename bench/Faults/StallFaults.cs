@@ -105,7 +105,9 @@ internal static class StallFaults
         await trial.Standby.SqlAsync("SELECT pg_wal_replay_pause()");
         trial.Begin();
         Trial.Require(await trial.Primary.SqlAsync("SHOW synchronous_commit") is "remote_apply", "remote_apply");
-        await trial.Standby.UntilAsync("pg_is_wal_replay_paused() AND pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn()");
+        // Patroni resumes replay in its next cycle, which can come before the client's next commit.
+        await Wait.UntilAsync("paused replay with WAL to apply", async () => await trial.Standby.SqlAsync(
+            "SELECT pg_last_wal_replay_lsn() < pg_last_wal_receive_lsn() FROM pg_wal_replay_pause()") is true);
     }
 
     private static async Task CutStandbyLeaderAsync(Trial trial)
