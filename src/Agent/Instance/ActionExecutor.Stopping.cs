@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -35,8 +36,9 @@ public sealed partial class ActionExecutor
     {
         Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
         // A demotion fails without its last WAL in the archive, so a silent archive_command gets more time.
-        ProgressLimit standstill = LimitOf("the shutdown of PostgreSQL", awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings),
-            instance.Settings.CheckpointLimit);
+        bool isFailover = forHandover && context.State.Handover?.Kind == HandoverKind.Failover;
+        ProgressLimit standstill = LimitOf("the shutdown of PostgreSQL",
+            awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings, isFailover), instance.Settings.CheckpointLimit);
         Task hook = Task.CompletedTask;
         using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill, () => !hook.IsCompleted);
         using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);

@@ -237,16 +237,18 @@ public static partial class NodeDecisions
     }
 
     /// <summary>
-    /// <c>primary_stop_timeout</c>: a primary that was killed in the middle of its stop leaves its leadership all the same to a standby of the
-    /// synchronous set, which has everything that was acknowledged. To any other it does not: it is started again.
+    /// Whether a primary that was killed during its shutdown still hands over. It does so for <c>primary_stop_timeout</c> and for an operator's
+    /// failover, if the candidate is synchronous or, in asynchronous mode, has all recorded WAL. Otherwise the primary is started again.
     /// </summary>
     private static bool WasKilledInItsStop(NodeView view, NodeName candidate)
     {
         ClusterState state = view.State;
-        return view.LastAction is { Kind: ActionKind.Stop, Succeeded: false } last && last.Context == ContextOf(state)
-            && state.Settings is { PrimaryStopTimeoutMs: > 0, SynchronousMode: not SynchronousMode.Off }
-            && state.Sync.Leader == view.Self && state.Members.TryGetValue(candidate, out Member? member)
-            && state.Sync.Contains(candidate, member.Report.Incarnation);
+        if (!FailedHere(view, ActionKind.Stop) || !state.Members.TryGetValue(candidate, out Member? member)) return false;
+        bool isFailover = state.Handover?.Kind == HandoverKind.Failover;
+        return state.Settings.SynchronousMode == SynchronousMode.Off
+            ? isFailover && state.Lease is { KnownLsn.IsValid: true } lease && member.Report.ReachedLsn >= lease.KnownLsn
+            : (isFailover || state.Settings.PrimaryStopTimeoutMs > 0) && state.Sync.Leader == view.Self
+                && state.Sync.Contains(candidate, member.Report.Incarnation);
     }
 
     /// <summary>

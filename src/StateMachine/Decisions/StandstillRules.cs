@@ -16,8 +16,14 @@ public static class StandstillRules
     public static long? HookLimitMs(DynamicConfiguration settings, int kills) =>
         settings.PrimaryStallTimeoutMs == 0 ? null : StallRules.TimeoutMs(settings) << Math.Min(kills, MostDoublings);
 
-    /// <summary>The limit of a shutdown, which may wait idly for logical consumers for half a ttl.</summary>
-    public static long? StopLimitMs(DynamicConfiguration settings) => settings.PrimaryStallTimeoutMs == 0
-        ? null
-        : Math.Max(StallRules.TimeoutMs(settings), settings.TtlMs / 2 + ConsumerMarginMs);
+    /// <summary>
+    /// The limit of a shutdown, which may wait idly for logical consumers for half a ttl. An operator's failover can
+    /// arrive before a hang is detected, so its shutdown always gets the shortest limit.
+    /// </summary>
+    public static long? StopLimitMs(DynamicConfiguration settings, bool isFailover)
+    {
+        long shortestMs = settings.TtlMs / 2 + ConsumerMarginMs;
+        if (isFailover) return shortestMs;
+        return settings.PrimaryStallTimeoutMs == 0 ? null : Math.Max(StallRules.TimeoutMs(settings), shortestMs);
+    }
 }

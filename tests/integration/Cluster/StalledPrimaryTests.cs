@@ -109,6 +109,19 @@ public sealed class StalledPrimaryTests(SharedCluster shared) : IClassFixture<Sh
         await IsReplacedAsync(cluster, old, writer, "Failover");
     });
 
+    /// <summary>A stopped checkpointer is no stall, so the failover begins with a clean shutdown, which then hangs.</summary>
+    [Fact]
+    public Task Failover_finishes_when_the_hang_shows_only_in_the_shutdown() => RunAsync(async (cluster, old, writer) =>
+    {
+        await cluster.ConfigureAsync("""{"primary_stall_timeout": 0}""");
+        TestNode candidate = await cluster.StrictStandbyAsync();
+        ProcessControl.Signal(await old.SqlAsync<int>("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"), ProcessControl.SigStop);
+
+        // The response may report an unknown status, because the request waits for a limited time.
+        await Rest.SendAsync(HttpMethod.Post, old.ApiUrl + "/failover", new JsonObject { ["candidate"] = candidate.Name }, Wait.Seconds);
+        await IsReplacedAsync(cluster, old, writer, "Failover");
+    });
+
     private Task RunAsync(Func<TestCluster, TestNode, Writer, Task> scenario) => shared.RunAsync(async cluster =>
     {
         await cluster.ConfigureAsync("""{"primary_stall_timeout": 3}""");

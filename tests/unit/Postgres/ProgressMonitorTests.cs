@@ -102,6 +102,7 @@ public sealed class ProgressMonitorTests : IDisposable
     {
         var settings = DynamicConfiguration.ReadAccepted(json);
         Assert.Equal((hook, afterTwoKills, stop),
-            (StandstillRules.HookLimitMs(settings, 0), StandstillRules.HookLimitMs(settings, 2), StandstillRules.StopLimitMs(settings)));
+            (StandstillRules.HookLimitMs(settings, 0), StandstillRules.HookLimitMs(settings, 2), StandstillRules.StopLimitMs(settings, false)));
+        Assert.Equal(settings.TtlMs / 2 + 5_000, StandstillRules.StopLimitMs(settings, isFailover: true));
     }
 }

@@ -342,13 +342,20 @@ public sealed class OperatorDecisionTests
     [InlineData("""{"synchronous_mode":true,"primary_stop_timeout":5}""", "b", "lease.release")]
     [InlineData("""{"synchronous_mode":true,"primary_stop_timeout":5}""", "c", "switchover.stop-failed")]
     [InlineData("""{"synchronous_mode":true,"primary_stop_timeout":5}""", null, "switchover.stop-failed")]
-    [InlineData("""{"synchronous_mode":true}""", "b", "switchover.stop-failed")]
-    public void A_primary_killed_in_its_stop_hands_over_to_a_synchronous_standby_only(string config, string? synchronous, string rule)
+    [InlineData("""{"synchronous_mode":true}""", "b", "switchover.stop-failed", HandoverKind.Switchover)]
+    [InlineData("""{"synchronous_mode":true}""", "b", "lease.release")]
+    [InlineData("""{"synchronous_mode":true}""", "c", "switchover.stop-failed")]
+    [InlineData("{}", null, "lease.release")]
+    [InlineData("{}", null, "switchover.stop-failed", HandoverKind.Failover, 1001)]
+    [InlineData("{}", null, "switchover.stop-failed", HandoverKind.Switchover)]
+    public void Primary_killed_in_its_stop_hands_over_only_to_a_candidate_with_all_known_commits(
+        string config, string? synchronous, string rule, HandoverKind kind = HandoverKind.Failover, ulong written = 1000)
     {
         TestCluster cluster = Cluster(config);
+        cluster.Renew(written);
         cluster.Accept(new TouchMember(B, TestCluster.Report("b") with { ReplicationState = "streaming", ReceiveLsn = new(1000) }));
         if (synchronous is not null) cluster.Accept(cluster.Sync(0, synchronous));
-        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null));
+        cluster.Accept(new RequestHandover(kind, kind == HandoverKind.Switchover ? A : null, B, null, null));
         Decision decision = NodeDecisions.Decide(Leader(cluster) with
         {
             Server = new ServerStopped(),
