@@ -1,5 +1,8 @@
+using Patroni.Raft;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Parsing;
+using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Server;
@@ -22,4 +25,13 @@ if (args is ["run", ..]) HostNetwork.KeepRights();
 
 CertificateDownloads.DisableInProcess();
 
-return await CommandLine.RunAsync(args, Terminal.Process, ProgramName.Current);
+try
+{
+    return await CommandLine.RunAsync(args, Terminal.Process, ProgramName.Current);
+}
+// An agent must end at once after a defect, so its exceptions are left to the runtime.
+catch (Exception error) when (args is not ["run" or "witness", ..])
+{
+    Console.Error.WriteLine($"Error: The command failed: {ErrorText.Of(error)}. Please report this as a bug, with these details:\n{error}");
+    return args.Contains(CheckVerb.Name) ? (int)CheckStatus.Unknown : 1;
+}

@@ -32,7 +32,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            problems.Add(new("", "cannot be read: " + FileFailure.Reason(e), ConfigurationProblemKind.Syntax, 0, path));
+            problems.Add(new("", "cannot be read: " + ErrorText.OfFileAccess(e), ConfigurationProblemKind.Syntax, 0, path));
             return null;
         }
 
@@ -90,7 +90,7 @@ public static class ConfigurationFiles
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + FileFailure.Reason(e);
+            var message = e is FileNotFoundException or DirectoryNotFoundException ? "does not exist" : "cannot be read: " + ErrorText.OfFileAccess(e);
             problems.Add(new("", message, ConfigurationProblemKind.Missing, 0, path));
             return null;
         }

@@ -34,7 +34,7 @@ public static class DynamicConfigurationCache
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return (null, new("", "cannot be read: " + FileFailure.Reason(e), ConfigurationProblemKind.Syntax, 0, path));
+            return (null, new("", "cannot be read: " + ErrorText.OfFileAccess(e), ConfigurationProblemKind.Syntax, 0, path));
         }
     }
 
@@ -63,7 +63,7 @@ public static class DynamicConfigurationCache
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return new("", "cannot be written: " + FileFailure.Reason(e), ConfigurationProblemKind.Syntax, 0, path);
+            return new("", "cannot be written: " + ErrorText.OfFileAccess(e), ConfigurationProblemKind.Syntax, 0, path);
         }
     }
 }

@@ -210,7 +210,7 @@ public static class HostChecks
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            return "cannot be read: " + FileFailure.Reason(e);
+            return "cannot be read: " + ErrorText.OfFileAccess(e);
         }
     }
 

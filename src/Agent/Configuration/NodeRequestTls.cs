@@ -47,7 +47,7 @@ public static class NodeRequestTls
             string reason = e switch
             {
                 FileNotFoundException { FileName: { } missing } => $"{missing} does not exist",
-                IOException or UnauthorizedAccessException => $"{FileFailure.Reason(e)}; check ctl.certfile, ctl.keyfile and ctl.cacert",
+                IOException or UnauthorizedAccessException => $"{ErrorText.OfFileAccess(e)}; check ctl.certfile, ctl.keyfile and ctl.cacert",
                 _ when reading != ctl.CertFile => "the file does not contain valid PEM certificates; check ctl.cacert",
                 _ => "the files are not a PEM certificate and its key; check ctl.certfile, ctl.keyfile and ctl.keyfile_password",
             };

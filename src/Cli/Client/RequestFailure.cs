@@ -47,19 +47,16 @@ internal static class RequestFailure
         };
     }
 
-    // .NET distinguishes these failures only by their text. Only the wording depends on the match.
-    private static string OfTls(string address, string host, Exception cause)
+    private static string OfTls(string address, string host, Exception cause) => ErrorText.TlsFailureOf(cause) switch
     {
-        bool Has(string fragment) => cause.Message.Contains(fragment, StringComparison.Ordinal);
-        if (Has("corrupted frame") || Has("wrong version number"))
-            return $"{address} speaks plain HTTP. Use http://, or set restapi.certfile on that node.";
-        if (Has("NameMismatch"))
-            return $"The TLS certificate of {address} is not valid for {host}. Use a name that the certificate lists, or reissue it.";
-        if (Has("NotTimeValid"))
-            return $"The TLS certificate of {address} is expired or not yet valid. Renew the certificate, or correct the clock.";
-        if (Has("remote certificate"))
-            return $"The TLS certificate of {address} is not trusted. Set ctl.cacert to the CA certificate that signed it.";
-        return $"The TLS connection to {address} failed: {ErrorText.Of(cause)}. "
-            + "If the node requires a client certificate, check ctl.certfile and ctl.keyfile.";
-    }
+        ErrorText.TlsFailure.NoTls => $"{address} speaks plain HTTP. Use http://, or set restapi.certfile on that node.",
+        ErrorText.TlsFailure.NameMismatch =>
+            $"The TLS certificate of {address} is not valid for {host}. Use a name that the certificate lists, or reissue it.",
+        ErrorText.TlsFailure.Expired =>
+            $"The TLS certificate of {address} is expired or not yet valid. Renew the certificate, or correct the clock.",
+        ErrorText.TlsFailure.Untrusted =>
+            $"The TLS certificate of {address} is not trusted. Set ctl.cacert to the CA certificate that signed it.",
+        _ => $"The TLS connection to {address} failed: {ErrorText.Of(cause)}. "
+            + "If the node requires a client certificate, check ctl.certfile and ctl.keyfile.",
+    };
 }
