@@ -3,6 +3,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -92,6 +93,10 @@ internal static class ClusterDocument
         };
         ProblemList problems = isOwn ? ProblemsDocument.Of(snapshot) : ProblemList.In(report);
         NodeName? leader = IsolatedView.Leader(snapshot);
+        // Without a Raft leader no lease expires, and the lost quorum is the problem to show.
+        if (member.Name == leader && snapshot.LeaseAtMs > 0 && !IsolatedView.Applies(snapshot)
+            && Succession.Problem(state, snapshot.LastTurnMs - snapshot.LeaseAtMs) is { } overdue)
+            problems = ProblemList.Of([overdue, .. problems.Items]);
         string role = RoleOf(state, leader, member);
         writer.BeginObject();
         writer.Key("name").Text(member.Name.Value);

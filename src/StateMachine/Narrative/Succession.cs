@@ -24,6 +24,13 @@ public static class Succession
         return new(state.Settings.Pause ? null : Candidate(state, led), Math.Max(0, lease.TtlMs - age));
     }
 
+    /// <summary>The problem of a leader that has stopped renewing its lease, and whose last report may be untrue; null otherwise.</summary>
+    /// <param name="state">The replicated state.</param>
+    /// <param name="leaseAgeMs">Time since the last renewal, as for <see cref="Of"/>.</param>
+    public static MemberProblem? Problem(ClusterState state, long leaseAgeMs) => Of(state, leaseAgeMs) is { } failover
+        ? new(ProblemCodes.LeaseOverdue, $"the leader has not renewed its lease for {leaseAgeMs / 1000} s and may be down; {Describe(state, failover)}")
+        : null;
+
     /// <summary>Why a member could not take over, or null. Once the primary is lost, the rules are those of an election and not of a switchover.</summary>
     /// <param name="state">The replicated state.</param>
     /// <param name="member">The member.</param>

@@ -23,6 +23,8 @@ public static class ProblemCodes
     public const string Disk = "disk.trouble";
     /// <summary>The lease file cannot be written.</summary>
     public const string LeaseFile = "lease.unwritable";
+    /// <summary>The leader has stopped renewing its lease. The node that is asked adds this problem.</summary>
+    public const string LeaseOverdue = "lease.overdue";
     /// <summary>The agent's marker files in the data directory cannot be read.</summary>
     public const string Marks = "data.marks-unreadable";
     /// <summary>PostgreSQL has no guard process.</summary>
