@@ -268,6 +268,8 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     {
         string directory = instance.Settings.DataDir;
         TimelineId timeline = control.MinRecoveryEndTimeline > control.CheckpointTimeline ? control.MinRecoveryEndTimeline : control.CheckpointTimeline;
+        // An operator may have emptied the directory while pg_controldata ran. Restore tools refuse a directory that has a file.
+        if (!File.Exists(Path.Combine(directory, "global", "pg_control"))) throw new IOException("its files were removed during the inspection");
         Incarnation incarnation = DataIncarnation.ReadOrDraw(directory, self);
         TimelineId newest = DataDirectory.NewestWal(directory);
         Lsn position = Lsn.Max(control.CheckpointLocation, control.MinRecoveryEnd);

@@ -66,6 +66,23 @@ public sealed class InstanceObserverTests : IDisposable
         Assert.Equal(2, File.ReadAllLines(In("looks")).Length);
     }
 
+    [Fact]
+    public async Task Directory_that_is_emptied_during_an_inspection_stays_empty()
+    {
+        Directory.CreateDirectory(In("data/global"));
+        File.WriteAllText(In("data/global/pg_control"), "");
+        File.WriteAllText(In("data/PG_VERSION"), "17\n");
+        string recorded = Path.Combine(RepositoryFiles.Root, "tests/unit/Postgres/Recorded/pg_controldata-17.txt");
+        Program("postgres", "echo 'postgres (PostgreSQL) 17.0'");
+        Program("pg_controldata", $"mv {In("data")} {In("old")} && mkdir -m 700 {In("data")}\ncat '{recorded}'");
+        await using LocalInstance instance = Instance();
+        using OwnerKeeper owner = Owner();
+
+        Observation seen = await new InstanceObserver(instance, Self, owner).LookAsync(1, CancellationToken.None);
+        Assert.Empty(Directory.EnumerateFileSystemEntries(In("data")));
+        Assert.IsNotType<PresentData>(seen.Data);
+    }
+
     /// <summary>Where there is no program that could start it nothing else is done to it.</summary>
     [Theory]
     [InlineData(true, "backup_label")]
