@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -65,6 +66,8 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.StuckSenderIgnored when view.Stall.Cause == StallCause.SenderStuck => view with { Stall = StallTracker.None },
             Mutation.HungStandbyLeaderKept => view with { Stall = StallTracker.None },
             Mutation.CutOffStandbyLeaderKept => view with { RemoteOutage = null },
+            Mutation.CatchUpSkipped when State.Leadership is Elected =>
+                view with { State = State with { Events = State.Events.RemoveAll(static record => record.Event is LeaderElected { WalSource: not null }) } },
             Mutation.NoReadOnlyRestart => view with { UnrenewedSinceMs = null },
             Mutation.UnguardedLeads => view with { GuardMissingSinceMs = null },
             Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>

@@ -176,4 +176,6 @@ internal enum Mutation
     CutOffStandbyLeaderKept,
     /// <summary>A standby leader keeps its lease although its PostgreSQL hangs.</summary>
     HungStandbyLeaderKept,
+    /// <summary>In strict mode, the winner is promoted without the WAL that the only other standby has.</summary>
+    CatchUpSkipped,
 }

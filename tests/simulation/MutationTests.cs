@@ -86,6 +86,7 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.NoReadOnlyRestart, Plot.Stalls, ["live"]),
         (Mutation.CutOffStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
         (Mutation.HungStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
+        (Mutation.CatchUpSkipped, Plot.CatchUp, ["live"]),
     ];
 
     private static readonly int Seeds =

@@ -68,4 +68,6 @@ internal enum Plot
     Stalls,
     /// <summary>A standby leader hangs, or it alone is cut off from the remote primary, and the fault stays in place.</summary>
     StandbyStalls,
+    /// <summary>In strict mode, the primary is lost for good while the only asynchronous standby has more WAL than the synchronous one.</summary>
+    CatchUp,
 }

@@ -99,6 +99,7 @@ internal sealed record SimOptions
         if (!options.Synchronous) return options;
         // Where every standby must answer, one that has disconnected is enough.
         string mode = new Rng(seed ^ 0x5C5C).Pick(mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge ? QuorumModes : SynchronousModes);
+        if (plot == Plot.CatchUp) mode = "\"synchronous_mode\":true,\"synchronous_mode_strict\":true";
         return options with { BootstrapConfigJson = $"{options.BootstrapConfigJson[..^1]},{mode}}}" };
     }
 
@@ -179,6 +180,17 @@ internal sealed record SimOptions
                 MomentRate = 0,
                 Synchronous = rng.Chance(0.5) && plot == Plot.Stalls,
                 ChaosMs = plot == Plot.Stalls ? 100_000 : 45_000,
+            },
+            Plot.CatchUp => options with
+            {
+                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3,"primary_start_timeout":20}""",
+                DataNodes = 3,
+                Witnesses = 0,
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                Synchronous = true,
+                ChaosMs = 60_000,
             },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },

@@ -176,7 +176,9 @@ public sealed partial class ActionExecutor(
         if (upstream == RemotePrimary.WithoutSlot) return new(remote is not null ? await UpstreamOfAsync(remote, cancellation) with { SlotName = null } : null);
         if (upstream is not { } name || AddressOf(context.State, name) is not { } address)
             return new(remote is not null && NodeDecisions.AppliesLate(context.State) ? RemoteServers.DelayOf(remote) : null);
-        return new(new Upstream { Address = address, SlotName = instance.Settings.UseSlots ? Slots.NameOf(self) : null });
+        // An election winner catches up from a replica, which has no slot for the winner with member_slots_ttl: 0.
+        bool catchesUp = context.State is { IsStandbyCluster: false, Leadership: Elected won } && won.Lease.Holder == self;
+        return new(new Upstream { Address = address, SlotName = instance.Settings.UseSlots && !catchesUp ? Slots.NameOf(self) : null });
     }
 
     /// <summary>

@@ -159,6 +159,8 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
     [Fact]
     public Task Strict_winner_fetches_wal_from_the_only_other_standby_which_then_needs_no_rewind() => TestCluster.RunAsync(ThreeCopies, async cluster =>
     {
+        // The source then has no slot for the winner.
+        await cluster.ConfigureAsync("""{"member_slots_ttl": 0}""");
         // An election waits only a second for answers, so on a busy machine it can miss the standby that is ahead.
         for (int attempt = 1; !await FailsOverWithCatchUpAsync(cluster); attempt++)
         {
@@ -171,6 +173,7 @@ public sealed class StuckFailoverTests(ITestOutputHelper output)
     {
         TestNode synchronous = await cluster.StrictStandbyAsync(), old = await cluster.PrimaryAsync();
         TestNode ahead = cluster.DataNodes.Single(node => node != old && node != synchronous);
+        await Wait.UntilAsync("the source to have no slots", async () => await ahead.TrySqlAsync("SELECT count(*) FROM pg_replication_slots") is 0L);
         int postmaster = ahead.PostmasterId();
         int sender = await old.SqlAsync<int>("SELECT pid FROM pg_stat_replication WHERE sync_state = 'sync'");
         // The agent would replace the synchronous standby. Its lease lasts long enough for the next steps.

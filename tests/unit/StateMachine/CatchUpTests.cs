@@ -43,6 +43,21 @@ public sealed class CatchUpTests
     }
 
     [Fact]
+    public void Winner_that_crashed_during_the_catch_up_and_opens_no_sql_is_detached_before_its_promotion()
+    {
+        NodeView view = Winner(static stand => stand);
+        view = view with { Server = new ServerStarting(view.NowMs) { Recovery = new() { IsIdle = true, End = new(new(1), new(1500), []) } } };
+        Assert.Equal(new RunAction(new RestartAction(null, null)), Assert.Single(NodeDecisions.Decide(view).Effects));
+
+        Effect next = Assert.Single(NodeDecisions.Decide(view with { IsDetached = true }).Effects);
+        Assert.IsType<PromoteAction>(Assert.IsType<RunAction>(next).Action);
+
+        // Without a catch-up the winner has no upstream, and a restart would only delay the promotion.
+        NodeView plain = Winner(static stand => stand, strict: "false") with { Server = view.Server };
+        Assert.Empty(NodeDecisions.Decide(plain).Effects);
+    }
+
+    [Fact]
     public void Winner_that_ended_its_apply_delay_still_replays_its_backlog_first()
     {
         NodeView view = Winner(static stand => stand with { EndOfWal = new(2UL << 32) });
