@@ -138,7 +138,7 @@ public sealed partial class RaftNode
             else if (seen.IsLeader == seen.Leader.Equals(SelfEndPoint))
             {
                 // The library updates the two values separately, so they can disagree for a moment.
-                LogLeadership(logger, seen.IsLeader, RaftAddress.Format(seen.Leader), seen.Term);
+                LogLeadership(logger, seen.IsLeader ? "this node" : "another node", RaftAddress.Format(seen.Leader), seen.Term);
             }
         }
 
@@ -216,8 +216,8 @@ public sealed partial class RaftNode
     private static partial void LogNoLeader(ILogger logger, long term);
 
     [LoggerMessage(Level = LogLevel.Information,
-        Message = "Raft leader is {Leader} (this node: {IsLeader}), term {Term}. This role is independent of the PostgreSQL primary")]
-    private static partial void LogLeadership(ILogger logger, bool isLeader, string leader, long term);
+        Message = "Raft leader is {Leader} ({Which}), term {Term}. This role is independent of the PostgreSQL primary")]
+    private static partial void LogLeadership(ILogger logger, string which, string leader, long term);
 
     [LoggerMessage(Level = LogLevel.Error,
         Message = "This node ({Self}) was removed from the Raft group, whose Raft leader is {Leader}. Stop this agent. "

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
@@ -103,7 +104,8 @@ public sealed partial class ActionExecutor(
     /// <summary>Runs an action.</summary>
     public async Task<ActionOutcome> RunAsync(NodeAction action, ActionContext context, CancellationToken cancellation)
     {
-        LogBegin(action.Kind);
+        string name = LogText.Of(action.Kind);
+        LogBegin(name);
         interrupts = false;
         try
         {
@@ -111,8 +113,8 @@ public sealed partial class ActionExecutor(
             // An agent that was killed while it took restored data left names between two steps, and no tool that fills tablespaces gets by those.
             if (action is RewindAction or CloneAction or RemoveDataAction) new RestoredCopy(instance.Settings).Settle(instance.Controller);
             ActionOutcome outcome = await DispatchAsync(action, context, cancellation);
-            if (outcome.Failure is { } failure) LogFailed(action.Kind, failure);
-            else LogDone(action.Kind);
+            if (outcome.Failure is { } failure) LogFailed(name, failure);
+            else LogDone(name);
             return outcome;
         }
         catch (OperationCanceledException)
@@ -121,7 +123,7 @@ public sealed partial class ActionExecutor(
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or InvalidOperationException)
         {
-            LogFailed(action.Kind, ErrorText.Of(error));
+            LogFailed(name, ErrorText.Of(error));
             return new(ErrorText.Of(error));
         }
     }
@@ -382,14 +384,14 @@ public sealed partial class ActionExecutor(
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Message}")]
     private partial void LogStalled(string message);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Operation {Action} started")]
-    private partial void LogBegin(ActionKind action);
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Action} has begun")]
+    private partial void LogBegin(string action);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Operation {Action} finished")]
-    private partial void LogDone(ActionKind action);
+    [LoggerMessage(Level = LogLevel.Information, Message = "{Action} is complete")]
+    private partial void LogDone(string action);
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "Operation {Action} failed: {Reason}")]
-    private partial void LogFailed(ActionKind action, string reason);
+    [LoggerMessage(Level = LogLevel.Error, Message = "{Action} failed: {Reason}")]
+    private partial void LogFailed(string action, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "PostgreSQL failed to start. Retrying with the previous values of "
         + "{Names}. The error was: {Reason}")]

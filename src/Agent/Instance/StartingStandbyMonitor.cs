@@ -22,8 +22,9 @@ internal sealed class StartingStandbyMonitor(LocalInstance instance)
 
     /// <summary>The problem, or null. Called by the HA loop alone.</summary>
     /// <param name="seen">The latest observation.</param>
+    /// <param name="source">The upstream; null when the agent does not know it.</param>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
-    public MemberProblem? Look(Observation seen, long nowMs)
+    public MemberProblem? Look(Observation seen, NodeName? source, long nowMs)
     {
         if (seen.Server is not ServerStarting { IsStopping: false } starting || nowMs - starting.SinceMs < PatienceMs)
         {
@@ -33,33 +34,35 @@ internal sealed class StartingStandbyMonitor(LocalInstance instance)
         if (reading is { IsCompleted: true } done)
         {
             // Refused connections can push the last attempt to stream out of the part that is read.
-            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = Describe(StreamProblem.InLog(done.Result));
+            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = Describe(StreamProblem.InLog(done.Result), source);
             reading = null;
         }
         if (reading is null && nowMs - readAtMs >= IntervalMs) (reading, readAtMs) = (Task.Run(instance.Controller.ReadLog), nowMs);
-        return found ?? Probe(starting.SinceMs, nowMs);
+        return found ?? Probe(starting.SinceMs, source, nowMs);
     }
 
-    private MemberProblem? Probe(long sinceMs, long nowMs) => instance.Controller.Current is { } postmaster
-        ? Describe(upstream.Look(sinceMs, nowMs, limit => UpstreamProbe.RunAsync(instance.Settings, postmaster, limit)))
+    private MemberProblem? Probe(long sinceMs, NodeName? source, long nowMs) => instance.Controller.Current is { } postmaster
+        ? Describe(upstream.Look(sinceMs, nowMs, limit => UpstreamProbe.RunAsync(instance.Settings, postmaster, limit)), source)
         : null;
 
     /// <summary>The problem of a standby whose upstream refuses the connection.</summary>
-    public static MemberProblem? Refused(string reason, NodeName? source = null)
+    public static MemberProblem? Refused(string reason, NodeName? source)
     {
         if (reason.Length == 0) return null;
-        string server = RemotePrimary.Is(source) ? "the remote primary" : source?.Value ?? "the upstream";
+        string server = NameOf(source);
         // TLS and DNS errors come from this node's libpq and have no severity.
         return new(ProblemCodes.ReplicationRefused, reason.StartsWith("FATAL:", StringComparison.Ordinal)
             ? $"not streaming: {server} rejected the replication connection ({reason})"
             : $"not streaming: the replication connection to {server} failed ({reason})");
     }
 
-    private static MemberProblem? Describe(StreamProblem problem) => (problem.MissingSegment, problem.SlotProblem) switch
+    private static string NameOf(NodeName? source) => RemotePrimary.Is(source) ? "the remote primary" : source?.Value ?? "the upstream server";
+
+    private static MemberProblem? Describe(StreamProblem problem, NodeName? source) => (problem.MissingSegment, problem.SlotProblem) switch
     {
-        ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because its upstream has removed WAL segment "
+        ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because {NameOf(source)} has removed WAL segment "
             + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit --force'"),
-        (_, { Length: > 0 } slot) => StreamTracker.OfSlot("the upstream", slot),
-        _ => Refused(problem.Refusal),
+        (_, { Length: > 0 } slot) => StreamTracker.OfSlot(NameOf(source), slot),
+        _ => Refused(problem.Refusal, source),
     };
 }

@@ -49,7 +49,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         // The log of an agent that was started again tells the past first. PostgreSQL has long had what was decided since, and must not be given that back.
         if (applied.IsCurrent) Configure(applied.State, seen);
 
-        NodeOutput output = core.Step(look.Take(applied, seen, now));
+        NodeOutput output = core.Step(look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now));
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
         status.Tell(decision, view, State.Lease.IsInDoubt);
         Prepare(output, view);

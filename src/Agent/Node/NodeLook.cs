@@ -33,7 +33,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         return after - before <= ReadingLimitMs ? new(before, unix) : null;
     }
 
-    public Observed Take(AppliedCluster applied, Observation seen, long now)
+    public Observed Take(AppliedCluster applied, Observation seen, NodeName? upstream, long now)
     {
         // In this order: what ended before it was seen to run is counted in the number that is read after it.
         RunningAction? underWay = parts.Actions.Running;
@@ -41,7 +41,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         bool isOutdated = parts.Fencing.IsFencing || seen.ActionNumber != parts.Actions.Number || !seen.AreMarksKnown;
         bool startsNewCluster = parts.Instance.Controller.Current?.Request?.Mode == LaunchMode.Private;
         if (seen.Status is { } status) ServerVersion = status.ServerVersion;
-        NodeView world = World(applied, seen, now, underWay, isOutdated, startsNewCluster);
+        NodeView world = World(applied, seen, upstream, now, underWay, isOutdated, startsNewCluster);
         return new()
         {
             World = world,
@@ -63,7 +63,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         };
     }
 
-    private NodeView World(AppliedCluster applied, Observation seen, long now, RunningAction? underWay, bool isOutdated, bool startsNewCluster)
+    private NodeView World(
+        AppliedCluster applied, Observation seen, NodeName? upstream, long now, RunningAction? underWay, bool isOutdated, bool startsNewCluster)
     {
         ClusterState state = applied.State;
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
@@ -92,7 +93,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Mark = seen.Promotion,
             FollowMark = seen.FollowMark,
             Traits = Traits(),
-            Report = Report(seen, watchdogFailed: watchdogProblem is not null),
+            Report = Report(seen, upstream, watchdogFailed: watchdogProblem is not null),
             ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
             BootstrapConfigJson = bootstrapConfig,
             BootstrapConfigProblem = configProblem,
@@ -125,7 +126,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     }
 
     /// <summary>What only this process knows of the node; the core says the rest.</summary>
-    private MemberReport Report(Observation seen, bool watchdogFailed)
+    private MemberReport Report(Observation seen, NodeName? upstream, bool watchdogFailed)
     {
         NodeConfiguration node = voter.Configuration.Current;
         LocalPostgres postgres = node.Postgresql!;
@@ -146,18 +147,18 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             TagsJson = MemberTags.WithVip(tags, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
             PendingRestartJson = PendingRestart(status),
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
-            Problems = Problems(seen, status),
+            Problems = Problems(seen, upstream, status),
             WatchdogFailed = watchdogFailed,
         };
     }
 
-    private ProblemList Problems(Observation seen, InstanceStatus? status) => ProblemList.Of(
+    private ProblemList Problems(Observation seen, NodeName? upstream, InstanceStatus? status) => ProblemList.Of(
         parts.Fencing.LeaseProblem is { Length: > 0 } lease ? new(ProblemCodes.LeaseFile, $"the lease file cannot be written: {lease}") : null,
         new(ProblemCodes.CommandStalled, parts.Executor.Stalled),
         new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
         new(ProblemCodes.Address, parts.Addresses.Problem),
-        StartingStandbyMonitor.Refused(seen.TurnedAway, (seen.Server as StandbyServer)?.Upstream),
-        starting.Look(seen, BootClock.NowMs),
+        StartingStandbyMonitor.Refused(seen.TurnedAway, upstream),
+        starting.Look(seen, upstream, BootClock.NowMs),
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
         new(ProblemCodes.CommandStalled, parts.Callbacks.Stalled),

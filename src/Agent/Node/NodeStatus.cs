@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -114,7 +115,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         if (view.Report.Role != lastRole && view.RunningAction != ActionKind.Initialize
             && (view.Report.Role != PostgresRole.Primary || view.Server is PrimaryServer))
         {
-            LogRole(view.Report.Role);
+            LogRole(NameText.Words(view.Report.Role));
             lastRole = view.Report.Role;
         }
         if (seen.Status is not null && snapshot.Synchronous is { NotWaiting: var exempt } && !exempt.SequenceEqual(notWaitingTold))
@@ -141,5 +142,5 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private partial void LogNotWaiting(string who);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL's role is now {Role}")]
-    private partial void LogRole(PostgresRole role);
+    private partial void LogRole(string role);
 }

@@ -88,7 +88,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         {
             Outcome outcome = await ProposeAsync(id, command, null, timeout, CancellationToken.None);
             pause = Note(command, outcome);
-            if (!outcome.IsAccepted) LogRejected(LevelOf(command, outcome), command.GetType().Name, outcome.Code, outcome.Reason);
+            if (!outcome.IsAccepted) LogRejected(LevelOf(command, outcome), LogText.Of(command), outcome.Reason);
         }
         catch (ClusterUnavailableException error)
         {
@@ -97,7 +97,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
             if (nowMs >= Interlocked.Read(ref quietUntilMs))
             {
                 Interlocked.Exchange(ref quietUntilMs, nowMs + QuietMs);
-                LogUnavailable(command.GetType().Name, error.Message);
+                LogUnavailable(LogText.Of(command), error.Message);
             }
         }
         catch (Exception error)
@@ -105,7 +105,7 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
             // One that counted as under way for ever would never be proposed again, a renewal of the lease among them.
             string reason = $"internal error, please report it: {error.GetType().Name}: {ErrorText.Of(error)}";
             pause = Refused(command, reason);
-            LogUnavailable(command.GetType().Name, reason);
+            LogUnavailable(LogText.Of(command), reason);
         }
         // A refusal would only be repeated until the state moves; the pause keeps a decision that has not seen it yet from asking in a circle.
         if (pause > TimeSpan.Zero) await Task.Delay(pause);
@@ -134,10 +134,9 @@ public sealed partial class Proposer(RaftNode raft, ILogger<Proposer> logger)
         }
     }
 
-    [LoggerMessage(Message = "The cluster did not apply this agent's {Command} request "
-        + "({Code}): {Reason}")]
-    private partial void LogRejected(LogLevel level, string command, OutcomeCode code, string reason);
+    [LoggerMessage(Message = "The cluster did not apply the {Command} that this agent proposed: {Reason}")]
+    private partial void LogRejected(LogLevel level, string command, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Could not confirm this agent's {Command} request in the Raft log: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Could not confirm the {Command} in the Raft log: {Reason}")]
     private partial void LogUnavailable(string command, string reason);
 }

@@ -230,7 +230,8 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     internal string Render(ConfiguredRole role, int majorVersion) =>
         conf.Render(role, majorVersion, own?.Corrected is not null ? files.CorrectedName : settings.CustomConf ?? files.BaseName);
 
-    private static string CorrectedHeader(string file) => $"# Made of {file} without what PostgreSQL refuses. Correct that file: this one is removed then.\n";
+    private static string CorrectedHeader(string file) =>
+        $"# A copy of {file} without the settings that PostgreSQL rejects. The agent removes this copy when you correct {file}.\n";
 
     private static bool SanitizeAutomatic(string path, UnixFileMode mode)
     {

@@ -141,7 +141,7 @@ public static class DataDirectory
             return new DirectoryState.Unreadable($"{mark} is damaged, so an initdb, clone or rewind may be unfinished. {next}");
         if (!WorkEvidence.Matches(work))
             return new DirectoryState.Unreadable(
-                $"{mark} records unfinished work ({work.Kind}), but the data directory may have been replaced or started since. {next}");
+                $"{mark} records unfinished work ({NameText.Words(work.Kind)}), but the data directory may have been replaced or started since. {next}");
         string? reason = work is { Kind: DirectoryWorkKind.Rewind, HasEnded: false, IsRecoveringStandby: false }
             ? UnfinishedRewind.WhyNotRepeatable(work, (await ReadControlDataAsync(settings, cancellation)).Control)
             : null;

@@ -128,7 +128,7 @@ public sealed partial class InstanceController : IDisposable
                 if (watch is null) return new LaunchResult.Refused(error!);
                 current = new(watch, order.Request, logStart, collected);
                 home.Look();
-                LogLaunched(watch.Pid, order.Request.Mode, order.Request.Epoch, DataDir);
+                LogLaunched(watch.Pid, NameText.Words(order.Request.Mode), order.Request.Epoch, DataDir);
                 return new LaunchResult.Launched(current);
             }
             finally
@@ -266,7 +266,7 @@ public sealed partial class InstanceController : IDisposable
         Postmaster? running = Current ?? Adopt();
         if (running is not null)
         {
-            LogStop(running.Pid, mode);
+            LogStop(running.Pid, NameText.Words(mode));
             if (Send(running, mode == StopMode.Fast ? Libc.SigInt : Libc.SigQuit) is SignalResult.Refused refused && !running.HasExited)
                 return new StopResult.Refused(refused.Reason);
             await Task.WhenAny(running.Exited, Task.Delay(timeout, cancellation));
@@ -375,11 +375,11 @@ public sealed partial class InstanceController : IDisposable
     [LoggerMessage(Level = LogLevel.Information, Message = "Took over the running postmaster {Pid} in {DataDir}")]
     private partial void LogAdopted(int pid, string dataDir);
     [LoggerMessage(Level = LogLevel.Information, Message = "Started postmaster {Pid} in {Mode} mode (epoch {Epoch}) in {DataDir}")]
-    private partial void LogLaunched(int pid, LaunchMode mode, Epoch epoch, string dataDir);
+    private partial void LogLaunched(int pid, string mode, Epoch epoch, string dataDir);
     [LoggerMessage(Level = LogLevel.Information, Message = "Requested the promotion of postmaster {Pid} (epoch {Epoch})")]
     private partial void LogPromote(int pid, Epoch epoch);
     [LoggerMessage(Level = LogLevel.Information, Message = "Stopping postmaster {Pid} ({Mode} shutdown)")]
-    private partial void LogStop(int pid, StopMode mode);
+    private partial void LogStop(int pid, string mode);
     [LoggerMessage(Level = LogLevel.Information, Message = "PostgreSQL in {DataDir} stopped after {ElapsedMs:F1} ms")]
     private partial void LogStopped(string dataDir, double elapsedMs);
     [LoggerMessage(Level = LogLevel.Warning, Message = "Fenced PostgreSQL in {DataDir}: killed all {Killed} processes in "

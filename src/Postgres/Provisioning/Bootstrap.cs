@@ -93,7 +93,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 + $"(postgresql.pg_ctl_timeout){(stop is StopResult.Refused refused ? $": {refused.Reason}" : "")}");
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return Abandon(error!);
-        if (control.State != ClusterRunState.ShutDown) return Abandon($"PostgreSQL did not shut down cleanly at the end of the bootstrap (control file state: {control.State}); read the PostgreSQL log");
+        if (control.State != ClusterRunState.ShutDown) return Abandon($"PostgreSQL did not shut down cleanly at the end of the bootstrap (control file state: {NameText.Words(control.State)}); read the PostgreSQL log");
         PromotionMarkFile.Remove(settings.DataDir);
         // Of the cluster that a backup is of: this one begins with its own.
         DurableFile.Delete(Path.Combine(settings.DataDir, DataDirectory.DynamicConfigurationFile));

@@ -198,7 +198,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         (ControlData? control, string? error) = await ReadAsync(cancellation);
         if (control is null) return (null, error);
         if (control.State != ClusterRunState.ShutDown) return (null, "the restored copy was not shut down cleanly: its "
-            + $"state is {control.State}");
+            + $"state is '{NameText.Words(control.State)}'");
         string history = HistoryFile(control.CheckpointTimeline);
         return TimelineHistory.Parse(control.CheckpointTimeline, DurableFile.ReadOrNull(history) ?? "") is { } known
             ? (new(control.SystemIdentifier, control.CheckpointTimeline, [.. known.Ancestors.Select(static a => new TimelineFork(a.Timeline, a.SwitchPoint))]),

@@ -262,7 +262,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         arguments.AddRange(
             ["-c", $"config_file={configuration.ConfigurationFile}", "-c", "wal_level=logical", "-c", "archive_mode=on", "-c", "archive_command=false",
             "-c", control.MajorVersion >= 13 ? "wal_keep_size=1000000" : "wal_keep_segments=100000", "template1"]);
-        LogRecovering(settings.DataDir, control.State);
+        LogRecovering(settings.DataDir, NameText.Words(control.State));
         var recovery = new ChildSpec
         {
             File = settings.Binary("postgres"),
@@ -278,8 +278,8 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Rewinding {DataDir}: {Why}")]
     private partial void LogRewinding(string dataDir, string why);
-    [LoggerMessage(Level = LogLevel.Information, Message = "Running crash recovery of {DataDir} (state {State}) before pg_rewind")]
-    private partial void LogRecovering(string dataDir, ClusterRunState state);
+    [LoggerMessage(Level = LogLevel.Information, Message = "Running crash recovery of {DataDir} (control file state: {State}) before pg_rewind")]
+    private partial void LogRecovering(string dataDir, string state);
     [LoggerMessage(Level = LogLevel.Information, Message = "Rewound {DataDir} to the timeline of {Leader}")]
     private partial void LogDone(string dataDir, string leader);
     [LoggerMessage(Level = LogLevel.Error, Message = "pg_rewind of {DataDir} failed: {Reason}")]

@@ -70,7 +70,7 @@ public sealed class SettingValidator(SettingSchema root, SettingPlaces place, IC
             {
                 var where = place == SettingPlaces.Dynamic
                     ? "is a setting of each node's own file, not of the dynamic configuration"
-                    : "may stand only in the dynamic configuration (bootstrap.dcs)";
+                    : "is allowed only in the dynamic configuration (bootstrap.dcs)";
                 problems.Add(new(at, where, ConfigurationProblemKind.NotAllowedHere, entry.KeyLine, entry.Value.Source));
             }
             else

@@ -19,7 +19,7 @@ public sealed record GuardState
     public static GuardState Empty { get; } = new();
 
     /// <summary>Why nothing is started or promoted while <see cref="Fencing"/>: the only refusal that passes by itself.</summary>
-    public const string UnderFence = "what ran before is being killed";
+    public const string UnderFence = "the guard is still killing the previous PostgreSQL processes";
 
     /// <summary>The highest epoch that was ever ordered or declared under; older orders are refused.</summary>
     public Epoch Highest { get; private init; }
@@ -96,7 +96,7 @@ public sealed record GuardState
     public (GuardState State, string? Refusal) BeginStandby(long ordersBefore)
     {
         if (Fencing) return (this, UnderFence);
-        if (UnderWay > 0 || Orders != ordersBefore) return (this, "another order is being carried out");
+        if (UnderWay > 0 || Orders != ordersBefore) return (this, "the guard is still starting or promoting PostgreSQL");
         return (this with { Ordered = null, Declared = null, UnderWay = 1, Orders = Orders + 1 }, null);
     }
 

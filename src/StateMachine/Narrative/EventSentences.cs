@@ -179,7 +179,5 @@ public static class EventSentences
     }
 
     /// <summary>Words of a name in the code: "creating replica" of CreatingReplica.</summary>
-    internal static string Words(string name) =>
-        string.Concat(
-            name.Select((letter, i) => char.IsUpper(letter) && i > 0 ? $" {char.ToLowerInvariant(letter)}" : char.ToLowerInvariant(letter).ToString()));
+    internal static string Words(string name) => NameText.Words(name);
 }
