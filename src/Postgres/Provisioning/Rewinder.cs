@@ -79,7 +79,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         DirectoryWork? unfinished = state is DirectoryState.HalfDone { Work.Kind: DirectoryWorkKind.Rewind } half ? half.Work : null;
         bool again = unfinished is not null;
         if (state is not DirectoryState.Valid && !again) return new RewindResult.Impossible(
-            $"{settings.DataDir} is not a complete data directory: {state.Describe()}");
+            $"{settings.DataDir} is not a complete data directory: {state.Describe()}; this member cannot be rewound and must be re-cloned");
         if (unfinished is { Error: null })
             DirectoryWork.Seal(settings.StateDirectory, settings.DataDir, FirstRewindError.Dated("pg_rewind was interrupted", unfinished.StartedAt));
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);

@@ -39,7 +39,9 @@ public sealed class DataPermit
     /// <exception cref="InvalidOperationException">The permit does not cover it.</exception>
     public void Require(DataTreatment treatment, Incarnation found)
     {
-        if (treatment != Treatment) throw new InvalidOperationException($"The data directory is kept: the agent approved the operation {Treatment}, not {treatment}.");
+        if (treatment != Treatment)
+            throw new InvalidOperationException(
+                $"The data directory is kept: an internal error led to the operation {treatment}, but only {Treatment} was approved. Report this as a bug.");
         if (Incarnation != Incarnation.None && found != Incarnation)
             throw new InvalidOperationException("The data directory is kept: its content was replaced after the agent had checked it.");
     }

@@ -254,7 +254,7 @@ internal static class Why
     public static readonly With<int, int> DataSafetyLater = new("level.data-safety",
         "This command needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
     public static readonly With<NodeName> AnotherReclones = new("member.reclone-turn",
-        "{0} is being re-cloned. Only one member is re-cloned at a time.");
+        "{0} is being re-cloned. The next automatic re-clone starts when {0} is running again.");
     public static readonly With<int, int> PledgesLater = new("level.pledges",
         "A failover before the lease expires needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
     public static readonly With<NodeName, long, long> SignOfLife = new("pledge.sign-of-life",
