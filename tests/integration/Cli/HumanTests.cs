@@ -106,11 +106,13 @@ public sealed class HumanTests(SharedCluster shared)
     [Fact]
     public Task Watching_goes_on_when_the_node_dies_that_was_asked() => shared.RunAsync(async cluster =>
     {
-        TestNode primary = await cluster.PrimaryAsync(), asked = await cluster.ReplicaAsync();
-        await using PseudoTerminal terminal = PseudoTerminal.Start(cluster.Root, new Dictionary<string, string> { ["DCS_URL"] = asked.ApiUrl }, "watch");
+        TestNode primary = await cluster.PrimaryAsync(), first = await cluster.ReplicaAsync();
+        await using PseudoTerminal terminal = PseudoTerminal.Start(cluster.Root, new Dictionary<string, string> { ["DCS_URL"] = first.ApiUrl }, "watch");
         await terminal.ExpectAsync($"{Scope}: {primary.Name} is primary; ");
         await terminal.ExpectAsync("1 more voter can fail; 3 of 3 voters are up, 2 are needed");
-        await terminal.ExpectAsync($"data from {asked.Name}");
+        await terminal.ExpectAsync("data from node");
+        // The client changes to another node if a response takes 250 ms, as the first ones of a managed build can.
+        TestNode asked = cluster.Nodes.MaxBy(node => terminal.Text.LastIndexOf($"data from {node.Name}", StringComparison.Ordinal))!;
         asked.KillAgent();
         await terminal.ExpectAsync("one more failure would lose the quorum; 2 of 3 voters are up");
         await terminal.ExpectAsync($"{asked.Name}: the REST API does not respond");
