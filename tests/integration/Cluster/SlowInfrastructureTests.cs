@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
@@ -19,7 +20,9 @@ public sealed class SlowInfrastructureTests
             string epoch = await cluster.EpochAsync();
 
             slow.DelayFsyncs(550);
+            var watch = Stopwatch.StartNew();
             await CommitAsync(cluster, 1);
+            Assert.True(watch.ElapsedMilliseconds >= 550, "the delay does not apply to the Raft log");
             (await cluster.RaftLeaderAsync()).KillAgent();
             await CommitAsync(cluster, 2);
 

@@ -21,19 +21,28 @@ internal sealed class SlowCalls(string root)
             fclose(file);
         }
 
+        static void *lookup(void *library, const char *name) {
+            return ((__typeof__(dlsym) *)dlvsym(RTLD_NEXT, "dlsym", "GLIBC_2.34"))(library, name);
+        }
+
         static int flush(const char *function, int fd) {
             char link[64], path[4096] = "";
             snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
             if (readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/raft/")) delay(ROOT "/slow-fsync");
-            return ((int (*)(int))dlsym(RTLD_NEXT, function))(fd);
+            return ((int (*)(int))lookup(RTLD_NEXT, function))(fd);
         }
 
         int fsync(int fd) { return flush("fsync", fd); }
         int fdatasync(int fd) { return flush("fdatasync", fd); }
 
+        /* .NET looks up imported functions in libc itself, which would bypass the preloaded ones. */
+        void *dlsym(void *library, const char *name) {
+            return !strcmp(name, "fsync") ? fsync : !strcmp(name, "fdatasync") ? fdatasync : lookup(library, name);
+        }
+
         int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **found) {
             if (name && !strcmp(name, "localhost")) delay(ROOT "/slow-lookup");
-            return ((__typeof__(getaddrinfo) *)dlsym(RTLD_NEXT, "getaddrinfo"))(name, service, hints, found);
+            return ((__typeof__(getaddrinfo) *)lookup(RTLD_NEXT, "getaddrinfo"))(name, service, hints, found);
         }
         """;
 
