@@ -8,6 +8,7 @@ using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -163,7 +164,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
         new(ProblemCodes.CommandStalled, parts.Callbacks.Stalled),
         new(ProblemCodes.ReinitFailed, parts.Requests.CloneProblem),
-        new(ProblemCodes.Certificate, voter.Certificates.Trouble));
+        new(ProblemCodes.Certificate, voter.Certificates.Trouble),
+        ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self));
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
         && status.Port == postgres.Port && status.ListenAddresses.Split(',', StringSplitOptions.TrimEntries).SequenceEqual(postgres.ListenHosts);

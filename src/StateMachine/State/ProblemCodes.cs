@@ -39,6 +39,8 @@ public static class ProblemCodes
     public const string ReinitFailed = "reinit.failed";
     /// <summary>A standby leader receives nothing from the remote primary.</summary>
     public const string RemoteSilent = "standby.remote-silent";
+    /// <summary><c>max_wal_senders</c> or <c>max_replication_slots</c> is too low for the number of members.</summary>
+    public const string ReplicationCapacity = "replication.capacity";
     /// <summary>The <c>replicatefrom</c> tags form a cycle.</summary>
     public const string ReplicationCycle = "replication.cycle";
     /// <summary>The upstream refuses the replication connection.</summary>
