@@ -45,7 +45,8 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         try
         {
             fork ??= new LocalTimelines(settings.DataDir, control).Fork(leader!);
-            if (fork is null) return Unknown(control, "the history files in pg_wal have no timeline in common with the leader");
+            if (fork is null)
+                return Unknown(control, "the point of divergence is unknown, because the history files in pg_wal have no timeline in common with the leader");
             DiscardedWalScan scan = new(settings.DataDir, control);
             scan.Run(fork, leader, StepLimit, cancellation);
             if (scan is { Ranges: [], Problem: null }) return null;

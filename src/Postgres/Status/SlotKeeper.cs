@@ -36,7 +36,8 @@ internal static class SlotKeeper
         {
             await DropKeeperAsync();
             return "cannot release the xmin of this inactive slot, which holds back vacuum: "
-                + $"{problem ?? "a replacement slot could not be moved to its position"}";
+                + $"{problem ?? "the slot could not be re-created without losing WAL"}; "
+                + "reconnect the slot's consumer, or remove the member or slot if it is no longer needed";
         }
         // Between the two nothing else keeps the WAL: the server does both, whatever becomes of this agent, and nobody ends it in between.
         await Slots.ExecuteAsync(connection,
