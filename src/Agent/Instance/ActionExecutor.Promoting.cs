@@ -15,7 +15,9 @@ public sealed partial class ActionExecutor
 {
     private const long ShortestStandstillMs = 15_000;
     private static readonly TimeSpan ExitPatience = TimeSpan.FromSeconds(2);
+    private const int MostPromotionDoublings = 4;
     private int prePromoteKills;
+    private int promotionKills;
 
     private async Task<ActionOutcome> PromoteAsync(PromoteAction action, ActionContext context, CancellationToken cancellation)
     {
@@ -82,6 +84,7 @@ public sealed partial class ActionExecutor
         }
         if (await promotion is { } done)
         {
+            promotionKills = 0;
             if (done.History.Ancestors is [.., var parent])
                 await new ForeignTimelines(instance.Settings).FetchSkippedAsync(parent.Timeline, done.Timeline, cancellation);
             return ActionOutcome.Ok;
@@ -99,8 +102,11 @@ public sealed partial class ActionExecutor
         if (look.View.RestoreHangs(context.State.Settings)) return $"restore_command delivered nothing for {look.View.RestoreSilentMs / 1000} s";
         if (look.StartupPid != 0 && look.StartupPid != startup) return "PostgreSQL crashed during its promotion and restarted recovery";
         long limitMs = Math.Max(ShortestStandstillMs, context.State.Settings.TtlMs);
-        return Math.Min(look.StandstillMs, elapsedMs) >= limitMs && SwitchoverRules.IsFailoverPossible(CurrentState?.Invoke() ?? context.State, self, default)
-            ? $"the promotion made no progress for {limitMs / 1000} s"
-            : null;
+        // Without another candidate, a restart still removes a hung process. The limit doubles, in case the promotion is only slow.
+        if (!SwitchoverRules.IsFailoverPossible(CurrentState?.Invoke() ?? context.State, self, default))
+            limitMs <<= Math.Min(promotionKills, MostPromotionDoublings);
+        if (Math.Min(look.StandstillMs, elapsedMs) < limitMs) return null;
+        promotionKills++;
+        return $"the promotion made no progress for {limitMs / 1000} s";
     }
 }
