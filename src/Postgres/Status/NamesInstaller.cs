@@ -27,6 +27,10 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     // ProcessPendingWrites). Those of change feeds are in the last three; version 17 writes one of the names otherwise.
     private const string Waits = "'walsendermain', 'walsenderwaitforwal', 'waitforstandbyconfirmation', 'walsenderwritedata'";
 
+    // A syntax error or an unknown parameter cancels the whole reload. A bad value does not (ProcessConfigFileInternal).
+    private const string FileError = "SELECT pg_catalog.format('%s line %s (%s)', sourcefile, sourceline, error) FROM pg_catalog.pg_file_settings "
+        + "WHERE sourcefile IS NOT NULL AND error <> 'setting could not be applied' LIMIT 1";
+
     // What is written here waits for no standby (LocalServer), and its commit is flushed.
     private const string Write = "SELECT pg_catalog.pg_logical_emit_message(true, 'patroni.raft', '')";
 
@@ -96,6 +100,7 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
             if (shown == value) return null;
             if (Stopwatch.GetElapsedTime(began) >= TakeLimit)
             {
+                if (await server.ScalarAsync(FileError, cancellation) is { } error) return $"PostgreSQL ignores reloads until you correct {error}";
                 string? place = await server.ScalarAsync(
                     "SELECT pg_catalog.concat_ws(' line ', sourcefile, sourceline::text) FROM pg_catalog.pg_settings WHERE name = 'synchronous_standby_names'",
                     cancellation);

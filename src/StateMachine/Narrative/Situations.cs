@@ -101,7 +101,9 @@ public static class Situations
             // A standby cannot stream from a primary that is down or out of reach, and a failover does not ask that of it.
             reasons.Add(Succession.WhyUnfit(state, member, isLeaderLost || member.Report.CannotReachLeader) is { } unfit
                 ? $"{member.Name} cannot take over: {unfit}"
-                : $"{member.Name} can take over");
+                : Succession.LacksStandbys(state)
+                    ? $"{member.Name} cannot take over automatically: a synchronous standby that is down may have commits that {member.Name} lacks"
+                    : $"{member.Name} can take over");
             AddProblems(member, reasons);
         }
     }

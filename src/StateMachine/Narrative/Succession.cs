@@ -52,12 +52,13 @@ public static class Succession
             : $"the lease expires {when}{unless}, and {(state.Settings.Pause ? "the cluster is paused" : "no replica can take over")}";
     }
 
+    /// <summary>Whether too few synchronous standbys run for an election to find the one with all acknowledged commits.</summary>
+    internal static bool LacksStandbys(ClusterState state) => state.Sync.Quorum > 0 && state.Sync.Quorum >= state.Sync.Standbys.Count(standby =>
+        state.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running });
+
     private static NodeName? Candidate(ClusterState state, Led led)
     {
-        SyncState sync = state.Sync;
-        int answering = sync.Standbys.Count(standby =>
-            state.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running });
-        if (sync.Quorum > 0 && answering <= sync.Quorum) return null;
+        if (LacksStandbys(state)) return null;
         NodeName? Best(ClusterState among) => SwitchoverRules.Choose(ForElection(among), led.Lease.Holder, null, led.Promotion.Timeline, false, null).Candidate;
         // A member in maintenance is elected when no other can be.
         return Best(state) ?? Best(state with
