@@ -17,6 +17,10 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     /// <summary>An overloaded server answers late. Attempts overlap, so that a late answer counts and a repaired network is noticed at once.</summary>
     private static readonly TimeSpan AttemptLimit = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan Silence = TimeSpan.FromMilliseconds(StallRules.SilenceMs), RetryPause = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>A login costs several times the processor time of a probe.</summary>
+    private const long LoginIntervalMs = 30_000;
+    private long loggedInMs = BootClock.NowMs;
     private volatile PortProbe latest = PortProbe.None;
     private volatile Order? order;
     private Task running = Task.CompletedTask;
@@ -48,8 +52,9 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
                 PortProbe result = await ProbeAsync(now, counted);
                 counted = Interlocked.Read(ref answers);
                 Publish(result);
-                bool isWell = result is { Answer: PortAnswer.Answered, IsBusy: false };
-                await Task.Delay(isWell ? TimeSpan.FromMilliseconds(now.Target.IntervalMs) : RetryPause, ending);
+                // PostgreSQL logs every failed connection.
+                bool hurries = result is { Answer: PortAnswer.Refused or PortAnswer.Silent } or { IsBusy: true };
+                await Task.Delay(hurries ? RetryPause : TimeSpan.FromMilliseconds(now.Target.IntervalMs), ending);
             }
         }
         finally
@@ -64,13 +69,28 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         EndPoint[] endpoints = await PortKnock.ResolveAsync(isLocal ? PortKnock.LocalAddress(instance.Settings) : now.Address, ending);
         // A failure of name resolution says nothing about the primary.
         if (endpoints.Length == 0) return new(now.Target.Epoch, PortAnswer.Answered);
-        long? ticks = isLocal ? Ticks() : null;
+        (long Ticks, long Faults)? before = isLocal ? Work() : null;
         Task<PortAnswer[]> attempts = Task.WhenAll(endpoints.Select(endpoint => AttemptAsync(endpoint, isLocal)));
         await ((Task)attempts.WaitAsync(Silence, ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (Interlocked.Read(ref answers) != counted) return new(now.Target.Epoch, PortAnswer.Answered);
-        if (attempts.IsCompletedSuccessfully && !(await attempts).Contains(PortAnswer.Silent)) return new(now.Target.Epoch, PortAnswer.Refused);
+        if (Interlocked.Read(ref answers) != counted)
+            return new(now.Target.Epoch, isLocal && await IsLoginBrokenAsync() ? PortAnswer.Failed : PortAnswer.Answered);
+        if (attempts.IsCompletedSuccessfully && await attempts is var results && !results.Contains(PortAnswer.Silent))
+            return new(now.Target.Epoch, results.Contains(PortAnswer.Failed) ? PortAnswer.Failed : PortAnswer.Refused);
         // A storm of connections can crowd the probe out of the queue while the postmaster works through it.
-        return isLocal && Ticks() != ticks ? new(now.Target.Epoch, PortAnswer.Answered) { IsBusy = true } : new(now.Target.Epoch, PortAnswer.Silent);
+        // Processor time alone proves nothing: a postmaster without file descriptors retries accept() for ever.
+        (long Ticks, long Faults)? after = isLocal ? Work() : null;
+        return after?.Ticks != before?.Ticks && after?.Faults != before?.Faults
+            ? new(now.Target.Epoch, PortAnswer.Answered) { IsBusy = true }
+            : new(now.Target.Epoch, PortAnswer.Silent);
+    }
+
+    /// <summary>A broken login is tried again with every probe.</summary>
+    private async Task<bool> IsLoginBrokenAsync()
+    {
+        if (BootClock.NowMs - loggedInMs < LoginIntervalMs) return false;
+        if (await PortKnock.IsLoginBrokenAsync(instance.Settings, ending)) return true;
+        loggedInMs = BootClock.NowMs;
+        return false;
     }
 
     private async Task<PortAnswer> AttemptAsync(EndPoint endpoint, bool isLocal)
@@ -80,7 +100,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         return answer;
     }
 
-    private long? Ticks() => instance.Controller.Current is { } postmaster ? PortKnock.ProcessorTicks(postmaster) : null;
+    private (long Ticks, long Faults)? Work() => instance.Controller.Current is { } postmaster ? PortKnock.Work(postmaster) : null;
 
     private void Publish(PortProbe result)
     {

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
@@ -54,8 +55,8 @@ public static class PortKnock
                 return PortAnswer.Answered;
             }
             socket.Shutdown(SocketShutdown.Send);
-            if (awaitsBackend) await socket.ReceiveAsync(new byte[1], timeout.Token);
-            return PortAnswer.Answered;
+            // Only the postmaster writes to a client that has sent nothing, when it cannot fork (report_fork_failure_to_client).
+            return awaitsBackend && await socket.ReceiveAsync(new byte[1], timeout.Token) > 0 ? PortAnswer.Failed : PortAnswer.Answered;
         }
         catch (OperationCanceledException)
         {
@@ -71,6 +72,24 @@ public static class PortKnock
                 SocketError.TimedOut or SocketError.WouldBlock or SocketError.TryAgain => PortAnswer.Silent,
                 _ => PortAnswer.Answered,
             };
+        }
+    }
+
+    /// <summary>
+    /// Whether a login at the local server fails with an internal error (class XX) or a system error (class 58), as it does for every
+    /// client when a shared catalog is damaged. A timeout, a lack of connections and a rejected password do not count.
+    /// </summary>
+    public static async Task<bool> IsLoginBrokenAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, null);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            return false;
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            return error is PostgresException { SqlState: ['X', 'X', ..] or ['5', '8', ..] };
         }
     }
 
@@ -95,10 +114,12 @@ public static class PortKnock
             && BitConverter.ToInt32(info[SegmentsOutOffset..]) == 1;
     }
 
-    /// <summary>The processor time that the postmaster has used, in clock ticks; null when it cannot be read.</summary>
-    public static long? ProcessorTicks(Postmaster postmaster) =>
+    /// <summary>
+    /// The postmaster's processor time in clock ticks, and its minor page faults, of which every fork causes some; null when they cannot be read.
+    /// </summary>
+    public static (long Ticks, long Faults)? Work(Postmaster postmaster) =>
         DurableFile.TryRead($"/proc/{postmaster.Pid}/stat") is { } stat && stat[(stat.LastIndexOf(')') + 1)..].Split(' ') is { Length: > 13 } fields
-        && long.TryParse(fields[12], out long user) && long.TryParse(fields[13], out long system)
-            ? user + system
+        && long.TryParse(fields[8], out long faults) && long.TryParse(fields[12], out long user) && long.TryParse(fields[13], out long system)
+            ? (user + system, faults)
             : null;
 }

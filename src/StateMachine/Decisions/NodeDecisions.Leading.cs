@@ -196,7 +196,7 @@ public static partial class NodeDecisions
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
                         $"{HungReason}; this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over");
             default:
-                return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
+                return FailOverFromStart(view) ?? Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
     }
 

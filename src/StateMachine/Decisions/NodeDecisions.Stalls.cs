@@ -21,6 +21,8 @@ public static partial class NodeDecisions
                 ? null
                 : Decision.Do(NodeRule.StallShutdown, $"{reason}; terminating the remaining sessions and restarting PostgreSQL", new RequestFastShutdown());
         }
+        if (StallRules.IsOnlyCopyHung(view) && view.Server is not ServerStopped)
+            return Decision.Do(NodeRule.StallRestart, $"{reason}; killing and restarting PostgreSQL, because no standby can be elected", new Fence());
         if (!StallRules.FailsOver(view)) return null;
         if (view.Server is ServerStopped) return Release(view, led.Lease, VacancyReason.Stalled, reason);
         // A clean stop sends the last WAL to the standbys, but it would hang with any other cause.
@@ -60,6 +62,13 @@ public static partial class NodeDecisions
     private static bool IsDownForFailover(NodeView view, HandoverRequest request) =>
         request.Kind == HandoverKind.Failover && !FailedHere(view, ActionKind.Stop);
 
+    /// <summary>An operator's failover does not wait for the end of crash recovery.</summary>
+    private static Decision? FailOverFromStart(NodeView view) =>
+        view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
+        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
+            ? view.RunningAction is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
+            : null;
+
     /// <summary>
     /// An operator's failover must work when a clean stop cannot: the primary hangs, or its last WAL cannot reach the candidate. A candidate that follows the
     /// archive never receives the shutdown checkpoint, so it is accepted only while it has all WAL.
@@ -71,6 +80,7 @@ public static partial class NodeDecisions
         MemberReport report = view.State.Members[candidate].Report;
         string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
             : view.Server is ServerUnresponsive ? HungReason
+            : view.Server is ServerStarting ? "PostgreSQL does not accept connections"
             : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
             : report.ReplicationState == NodeReport.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
                 ? $"{candidate} has all WAL from the archive"

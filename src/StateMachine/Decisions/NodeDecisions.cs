@@ -151,6 +151,7 @@ public static partial class NodeDecisions
             return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
         if (action is ActionKind.Clone && view.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
+        if (action == ActionKind.StartPrimary && FailOverFromStart(view) is { } failover) return failover;
         if (StartsReadOnlyInVain(view))
             return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.

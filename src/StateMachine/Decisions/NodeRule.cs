@@ -71,6 +71,7 @@ public sealed class NodeRule
     internal static readonly NodeRule ResumeHolderUnreachable = new("resume.holder-unreachable", RuleKind.Trouble);
     internal static readonly NodeRule RevertedFence = new("reverted.fence", RuleKind.Trouble);
     internal static readonly NodeRule StallFence = new("stall.fence", RuleKind.Trouble);
+    internal static readonly NodeRule StallRestart = new("stall.restart", RuleKind.Trouble);
     internal static readonly NodeRule StallShutdown = new("stall.shutdown", RuleKind.Trouble);
     internal static readonly NodeRule StallStop = new("stall.stop", RuleKind.Trouble);
     internal static readonly NodeRule FailoverFence = new("failover.fence", RuleKind.Routine);

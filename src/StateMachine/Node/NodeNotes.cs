@@ -7,6 +7,8 @@ namespace Patroni.Raft.StateMachine.Node;
 /// <summary>The problems that follow from a node's decision. The id of a rule of kind Trouble is the code of its problem.</summary>
 internal static class NodeNotes
 {
+    private const long LongStartMs = 10_000;
+
     /// <summary>The problems after a decision. An action that runs keeps the earlier ones, because it is usually the attempt to fix them.</summary>
     public static ProblemList Of(Decision decision, NodeView view, ProblemList before)
     {
@@ -16,7 +18,18 @@ internal static class NodeNotes
             view.Server is ServerRefusing refusing ? new(ProblemCodes.RefusesAgent, refusing.Reason) : null,
             decision.IsTrouble ? new(decision.Rule.Id, decision.Reason) : null,
             NodeDecisions.Failure(view),
+            LongStart(view),
+            view is { Server: PrimaryServer, Sync: { Failure.Length: > 0, Progress.IsMoving: true } }
+                ? new(ProblemCodes.SynchronousNames, $"commits may be blocked, because the synchronous standbys cannot be changed: {view.Sync.Failure}")
+                : null,
         ]);
         return found.IsEmpty && view.IsBusy ? before : found;
     }
+
+    private static MemberProblem? LongStart(NodeView view) =>
+        view is { Server: ServerStarting { IsStopping: false } starting, State: { Leadership: Led led, IsStandbyCluster: false } }
+        && led.Lease.Holder == view.Self && view.NowMs - starting.SinceMs > LongStartMs
+            ? new(ProblemCodes.Starting, $"PostgreSQL on {view.Self} has been starting or in crash recovery for more than {LongStartMs / 1000} s; "
+                + "see its log for the progress, or run 'patroni-raft failover' to replace it before primary_start_timeout")
+            : null;
 }

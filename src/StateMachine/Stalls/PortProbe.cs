@@ -11,6 +11,8 @@ public enum PortAnswer
     Refused,
     /// <summary>Nothing came back.</summary>
     Silent,
+    /// <summary>The local server could not fork a backend, or failed a login with an internal or system error.</summary>
+    Failed,
 }
 
 /// <summary>The leader whose PostgreSQL is to be probed with new connections.</summary>

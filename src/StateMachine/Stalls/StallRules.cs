@@ -19,6 +19,7 @@ public static class StallRules
     internal const long LookMs = 500;
 
     private const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000, EarlyCrashMs = 30_000;
+    private const string NoCandidate = "no standby can be elected";
     private const int Crashes = 5, LongestBackoff = 4;
 
     /// <summary>The leader whose port is probed, or null. A standby leader is probed only by its own agent.</summary>
@@ -82,6 +83,10 @@ public static class StallRules
     /// <summary>Whether the leader gives up its leadership now.</summary>
     public static bool FailsOver(NodeView view) => IsEstablished(view) && !AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
 
+    /// <summary>Whether a hung postmaster has no successor. A restart in place is then the only way to end the outage.</summary>
+    internal static bool IsOnlyCopyHung(NodeView view) =>
+        view is { Stall.Cause: StallCause.NotAccepting, State.IsStandbyCluster: false } && WhyItStays(view) == NoCandidate;
+
     /// <summary>
     /// Whether health checks fail. A primary that has served clients since its standbys lost contact stays in the
     /// load balancer: once removed, it would get no statement that could show it to be reachable.
@@ -90,7 +95,7 @@ public static class StallRules
     {
         StallCause.None => false,
         StallCause.ShuttingDown => true,
-        StallCause.Unreachable when view.Stall.ServesClients => FailsOver(view),
+        _ when view.Stall is { SparesOpenSessions: true, ServesClients: true } => FailsOver(view),
         StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Stall.CrashesMs[^1] < LimitMs(view),
         _ => IsEstablished(view),
     };
@@ -106,6 +111,7 @@ public static class StallRules
         StallCause.ShuttingDown => $"PostgreSQL on {view.Self} is shutting down and refuses new connections",
         StallCause.WalStuck => $"commits on {view.Self} are waiting for WAL that is not being flushed",
         StallCause.Unreachable => $"no standby can connect to PostgreSQL on {view.Self}",
+        StallCause.FailingLogins => $"new connections to PostgreSQL on {view.Self} fail, because it cannot fork or read its catalogs",
         StallCause.SenderStuck => $"commits on {view.Self} are waiting for a WAL sender that sends nothing",
         _ => $"PostgreSQL on {view.Self} crashed at least {Crashes} times within {StallTracker.CrashWindowMs / 1000} s",
     };
@@ -123,10 +129,11 @@ public static class StallRules
         if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
         string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
+        if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
         string check = stall.Cause == StallCause.Unreachable ? "check the network and the firewall" : "check its log and its processes";
         string next = AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && WhyNothingIsDone(view) is not null)
             ? WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
-            : (WhyItStays(view) ?? (stall is { Cause: StallCause.Unreachable, ServesClients: true } ? "it still serves clients" : null)) is { } why
+            : (WhyItStays(view) ?? (stall is { SparesOpenSessions: true, ServesClients: true } ? "it still serves clients" : null)) is { } why
                 ? $"it stays {(view.State.IsStandbyCluster ? "standby leader" : "primary")} because {why}: {check}"
                 : $"a standby takes over {after}";
         return $"{Describe(view)}; {next}";
@@ -140,7 +147,7 @@ public static class StallRules
     {
         if (WhyNothingIsDone(view) is { } idle) return idle;
         if (view.State.Leadership is not Led led || !HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
-        if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return "no standby can be elected";
+        if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return NoCandidate;
         Lsn needed = view.Stall.Cause == StallCause.Unreachable ? view.Stall.CommitLsn : default;
         return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }

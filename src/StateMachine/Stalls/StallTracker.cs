@@ -24,6 +24,8 @@ public enum StallCause
     CrashLoop,
     /// <summary>A commit waits for a standby, and a WAL sender sends nothing although its standby is ready for more.</summary>
     SenderStuck,
+    /// <summary>Every new connection ends in an error, because the postmaster cannot fork or a shared catalog is damaged.</summary>
+    FailingLogins,
 }
 
 /// <summary>What the leader has seen of its own PostgreSQL's service, and for how long. <see cref="StallRules"/> says what follows from it.</summary>
@@ -44,7 +46,10 @@ public sealed record StallTracker
     /// <summary>For how long there has been such a sign without a break.</summary>
     public long StalledMs { get; private init; }
 
-    /// <summary>Whether clients were served since the standbys lost contact.</summary>
+    /// <summary>Whether the cause may concern only some connections, so that each statement of a client restarts the timeout.</summary>
+    internal bool SparesOpenSessions => Cause is StallCause.Unreachable or StallCause.FailingLogins;
+
+    /// <summary>Whether clients were served since the standbys lost contact, or since new connections began to fail.</summary>
     public bool ServesClients { get; private init; }
 
     /// <summary>The flush position after the last commit since the standbys lost contact. A failover needs a standby that has it.</summary>
@@ -89,7 +94,8 @@ public sealed record StallTracker
 
         if (lookedMs > known.LookedMs) known = known.CountCrashes(world, lookedMs).Looked(world, lookedMs);
         bool isUnreachable = StallRules.HasQuorum(world, renewedMs) && StallRules.IsUnreachable(world.State);
-        known = isUnreachable ? known.WatchClients(world, lookedMs) : known.Reached();
+        bool isFailing = probe.Epoch == target.Epoch && probe.Answer == PortAnswer.Failed;
+        known = isUnreachable || isFailing ? known.WatchClients(world, lookedMs) : known.Reached();
         bool isSilent = probe.Epoch == target.Epoch && probe.Answer == PortAnswer.Silent;
         StallCause cause = world.Server switch
         {
@@ -100,6 +106,7 @@ public sealed record StallTracker
             _ when isSilent => StallCause.NotAccepting,
             PrimaryServer { IsShuttingDown: true } or ServerStarting => StallCause.ShuttingDown,
             _ when known.IsWalStuck => StallCause.WalStuck,
+            _ when isFailing => StallCause.FailingLogins,
             // A postmaster that is too busy to answer its own host says nothing about the network.
             _ when isUnreachable && !probe.IsBusy => StallCause.Unreachable,
             _ when known.IsSenderStuck => StallCause.SenderStuck,
@@ -161,7 +168,10 @@ public sealed record StallTracker
     private StallTracker Reached() =>
         UnreachableSinceMs is null ? this : this with { UnreachableSinceMs = null, Baseline = null, ServesClients = false, CommitLsn = default };
 
-    /// <summary>A client that is served while no standby can connect shows that only the replication network is broken.</summary>
+    /// <summary>
+    /// A client that is served while no standby can connect shows that only the replication network is broken. While forks fail, it
+    /// shows that the server is overloaded, and a failover would only move the load.
+    /// </summary>
     private StallTracker WatchClients(NodeView world, long lookedMs)
     {
         if (UnreachableSinceMs is not { } since) return this with { UnreachableSinceMs = world.NowMs };
@@ -177,7 +187,7 @@ public sealed record StallTracker
             Baseline = commits ? now : before with { RemoteStatementUs = now.RemoteStatementUs },
             ServesClients = true,
             CommitLsn = commits ? now.FlushLsn : CommitLsn,
-            StalledMs = Cause == StallCause.Unreachable ? 0 : StalledMs,
+            StalledMs = SparesOpenSessions ? 0 : StalledMs,
         };
     }
 }

@@ -55,6 +55,10 @@ public static class ProblemCodes
     public const string SlotMaintenance = "slot.maintenance-failed";
     /// <summary>The primary runs but does not serve clients.</summary>
     public const string Stalled = "primary.stalled";
+    /// <summary>The primary has been starting or in crash recovery for a long time.</summary>
+    public const string Starting = "primary.starting";
+    /// <summary>The primary cannot apply a new <c>synchronous_standby_names</c>.</summary>
+    public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>
     public const string Unclassified = "unclassified";
     /// <summary>A wait that the node cannot end by itself takes too long.</summary>

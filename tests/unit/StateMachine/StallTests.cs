@@ -64,13 +64,42 @@ public sealed class StallTests
     [Theory]
     [InlineData("""{"primary_stall_timeout":0}""")]
     [InlineData("""{"pause":true}""")]
-    [InlineData("""{"maximum_lag_on_failover":0}""")]
     public void Primary_that_cannot_be_replaced_fails_health_checks_and_keeps_running(string patch)
     {
         cluster.Accept(new PatchConfig(patch, 0));
         NodeView view = Run(60, static _ => Primary(), PortAnswer.Silent);
         Assert.Equal((true, false), (StallRules.IsDown(view), StallRules.FailsOver(view)));
         Assert.DoesNotContain(NodeDecisions.Decide(view).Effects, static effect => effect is Fence);
+    }
+
+    [Fact]
+    public void Hung_postmaster_without_a_successor_is_restarted_in_place()
+    {
+        cluster.Accept(new PatchConfig("""{"maximum_lag_on_failover":0}""", 0));
+        Assert.DoesNotContain(NodeDecisions.Decide(Run(14, static _ => Primary(), PortAnswer.Silent)).Effects, static effect => effect is Fence);
+
+        NodeView view = Run(2, static _ => Primary(), PortAnswer.Silent);
+        Assert.Equal((true, false), (StallRules.IsDown(view), StallRules.FailsOver(view)));
+        Assert.Equal("stall.restart", NodeDecisions.Decide(view).Rule);
+        Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(Run(1, static _ => new ServerStopped(), PortAnswer.Refused)).Rule);
+    }
+
+    [Fact]
+    public void Slow_disk_without_a_successor_keeps_the_primary_running()
+    {
+        cluster.Accept(new PatchConfig("""{"maximum_lag_on_failover":0}""", 0));
+        NodeView view = Run(60, static _ => Primary(Idle with { WaitsForWal = true }));
+        Assert.Equal((true, false), (StallRules.IsDown(view), StallRules.FailsOver(view)));
+        Assert.DoesNotContain(NodeDecisions.Decide(view).Effects, static effect => effect is Fence);
+    }
+
+    [Fact]
+    public void Failing_connections_cause_a_failover_only_when_no_client_is_served()
+    {
+        NodeView view = Run(60, static i => Primary(Idle with { RemoteStatementUs = i / 10 }), PortAnswer.Failed);
+        Assert.Equal((true, false, false), (StallRules.Note(view) is not null, StallRules.IsDown(view), StallRules.FailsOver(view)));
+
+        Assert.Equal("stall.fence", NodeDecisions.Decide(Run(16, static _ => Primary(Idle), PortAnswer.Failed)).Rule);
     }
 
     [Fact]

@@ -1,0 +1,105 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>A server lacks a resource or a file, or one of its processes hangs. The fault stays until a new client commits.</summary>
+public sealed class BrokenServerTests
+{
+    private static readonly ClusterOptions TwoCopies = new() { DataNodes = 2, Witness = true, Ttl = 15, RetryTimeout = 5 };
+
+    [Theory]
+    [InlineData("--nproc=1:1")]
+    [InlineData("--nofile=5:5")]
+    public Task Primary_that_cannot_start_a_backend_is_replaced(string limit) => RunAsync(async (cluster, old, standby) =>
+    {
+        Printed limited = await Product.RunProgramAsync(cluster.Root, "prlimit", [$"--pid={old.PostmasterId()}", limit]);
+        Assert.True(limited.ExitCode == 0, limited.ToString());
+        await TakesOverAsync(cluster, standby, "Stalled");
+    });
+
+    [Fact]
+    public Task Primary_with_a_damaged_shared_catalog_is_replaced() => RunAsync(async (cluster, old, standby) =>
+    {
+        File.Delete(Path.Combine(old.DataDirectory, "global", "pg_filenode.map"));
+        await TakesOverAsync(cluster, standby, "Stalled");
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public Task Hung_crash_recovery_is_reported_and_an_operator_can_fail_over(bool killsPostmaster) => RunAsync(async (cluster, old, standby) =>
+    {
+        int victim = killsPostmaster ? old.PostmasterId() : await ProcessAsync(old, "walwriter");
+        await old.SqlAsync("CHECKPOINT");
+        // The startup process opens this file before it replays WAL.
+        string origins = Path.Combine(old.DataDirectory, "pg_logical", "replorigin_checkpoint");
+        File.Delete(origins);
+        Assert.Equal(0, (await Product.RunProgramAsync(cluster.Root, "mkfifo", [origins])).ExitCode);
+        ProcessControl.Signal(victim, ProcessControl.SigKill);
+        await ListShowsAsync(cluster, "[primary.starting]");
+
+        await Rest.SendAsync(HttpMethod.Post, old.ApiUrl + "/failover", new JsonObject { ["candidate"] = standby.Name }, Wait.Seconds);
+        await TakesOverAsync(cluster, standby, "Failover");
+    });
+
+    [Fact]
+    public Task Hung_postmaster_without_a_standby_is_restarted_in_place() => RunAsync(async (cluster, primary, standby) =>
+    {
+        string epoch = await cluster.EpochAsync();
+        standby.Crash();
+        await Wait.UntilAsync("the primary to continue alone", async () => await primary.TrySqlAsync("SHOW synchronous_standby_names") is "");
+        await ListShowsAsync(cluster, "not reporting");
+
+        ProcessControl.Signal(primary.PostmasterId(), ProcessControl.SigStop);
+        await CommitsAsync(primary);
+        Assert.Equal(epoch, await cluster.EpochAsync());
+    });
+
+    [Fact]
+    public Task Promotion_that_hangs_in_synchronous_mode_is_abandoned() => RunAsync(async (cluster, old, standby) =>
+    {
+        await old.SqlAsync("CREATE TABLE acknowledged ()");
+        ProcessControl.Signal(await ProcessAsync(standby, "walreceiver"), ProcessControl.SigStop);
+        old.Crash();
+
+        await CommitsAsync(standby);
+        Assert.Equal(0L, await standby.SqlAsync("SELECT count(*) FROM acknowledged"));
+    });
+
+    [Fact]
+    public Task Syntax_error_that_blocks_commits_is_named() => RunAsync(async (cluster, primary, standby) =>
+    {
+        string file = Path.Combine(primary.DataDirectory, "postgresql.auto.conf"), correct = await File.ReadAllTextAsync(file);
+        await File.AppendAllTextAsync(file, "work_mem = = 1\n");
+        standby.Crash();
+        await ListShowsAsync(cluster, $"PostgreSQL ignores reloads until you correct {file} line");
+
+        await File.WriteAllTextAsync(file, correct);
+        await CommitsAsync(primary);
+    });
+
+    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario) => TestCluster.RunAsync(TwoCopies, async cluster =>
+    {
+        await cluster.ConfigureAsync("""{"primary_stall_timeout": 3, "synchronous_mode": true}""");
+        TestNode primary = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
+        await Wait.UntilAsync("a synchronous standby", () => standby.PassesAsync("/sync"));
+        await scenario(cluster, primary, standby);
+    });
+
+    private static Task<int> ProcessAsync(TestNode node, string type) =>
+        node.SqlAsync<int>($"SELECT pid FROM pg_stat_activity WHERE backend_type = '{type}'");
+
+    private static Task ListShowsAsync(TestCluster cluster, string text) =>
+        Wait.UntilAsync($"list to show '{text}'", async () => (await cluster.CommandAsync("list")).Output.Contains(text, StringComparison.Ordinal));
+
+    private static Task CommitsAsync(TestNode node) => Wait.UntilAsync($"a commit on {node.Name}", async () =>
+        await node.TrySqlAsync("CREATE TABLE IF NOT EXISTS served (); INSERT INTO served DEFAULT VALUES RETURNING 1") is 1);
+
+    private static async Task TakesOverAsync(TestCluster cluster, TestNode standby, string cause)
+    {
+        await CommitsAsync(standby);
+        Assert.Equal(cause, (string?)(await cluster.LastChangeAsync(standby))["cause"]);
+    }
+}
