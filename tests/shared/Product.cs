@@ -24,7 +24,11 @@ internal static class Product
 
     /// <summary>Starts it by a command that ends in becoming the product.</summary>
     public static Process StartLogged(string directory, string log, IEnumerable<string> prefix, params string[] arguments) =>
-        Process.Start(Prepare(directory, "/bin/sh", Shell.Logged(log, [.. prefix, .. Executable, .. arguments])))!;
+        StartProgramLogged(directory, log, [.. prefix, .. Executable, .. arguments]);
+
+    /// <summary>Starts any program in the same way.</summary>
+    public static Process StartProgramLogged(string directory, string log, string[] command) =>
+        Process.Start(Prepare(directory, "/bin/sh", Shell.Logged(log, command)))!;
 
     /// <summary>Runs it to its end.</summary>
     public static Task<Printed> RunAsync(string directory, IEnumerable<string> arguments, int seconds = Wait.Seconds) =>

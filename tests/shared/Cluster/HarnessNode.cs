@@ -27,6 +27,8 @@ internal abstract partial class HarnessNode(string root, string name, bool witne
     public string ClusterFile { get; set; } = Path.Combine(root, "cluster.json");
     /// <summary>A command that ends in becoming the agent, such as <c>env</c> or <c>prlimit</c>.</summary>
     public IReadOnlyList<string> Prefix { get; set; } = [];
+    /// <summary>The build that the next start runs.</summary>
+    public IReadOnlyList<string> Executable { get; set; } = Product.Executable;
     /// <summary>Who adds it when it joins later; null leaves that to the default.</summary>
     public string? JoinPolicy { get; init; } = "ask";
 
@@ -63,9 +65,8 @@ internal abstract partial class HarnessNode(string root, string name, bool witne
     {
         if (AgentRuns) return;
         System.IO.Directory.CreateDirectory(Directory);
-        agent = Product.StartLogged(root, Log, Prefix, file is null
-            ? [IsWitness ? "witness" : "run", ClusterFile, "--name", Name]
-            : [IsWitness ? "witness" : "run", file, .. options]);
+        string[] arguments = file is null ? [ClusterFile, "--name", Name] : [file, .. options];
+        agent = Product.StartProgramLogged(root, Log, [.. Prefix, .. Executable, IsWitness ? "witness" : "run", .. arguments]);
     }
 
     public void SignalAgent(int signal)

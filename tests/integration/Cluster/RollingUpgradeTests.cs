@@ -1,0 +1,90 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.StateMachine.Apply;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>The rolling upgrade of docs/upgrades.md, from a real build of the latest release.</summary>
+public sealed class RollingUpgradeTests
+{
+    private static readonly string? Released = Environment.GetEnvironmentVariable("PATRONI_RAFT_RELEASED");
+
+    [ReleaseFact]
+    public async Task Upgrade_under_write_load_loses_no_commit_and_reaches_the_current_feature_level()
+    {
+        Assert.True(File.Exists(Released), $"PATRONI_RAFT_RELEASED is {Released}, but user {Environment.UserName} finds no such file.");
+        // The lease must outlast the start of the primary's new agent, which is slow for a managed build on a busy machine.
+        await using var cluster = new TestCluster(ClusterOptions.Calm with { DataNodes = 2, Witness = true, Ttl = 180 });
+        cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] = true;
+        cluster.WriteFile();
+        foreach (TestNode node in cluster.Nodes) node.Executable = [Released];
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.FormAsync();
+            TestNode primary = await cluster.PrimaryAsync(), replica = await cluster.ReplicaAsync();
+            await Wait.UntilAsync("a synchronous standby", () => replica.PassesAsync("/sync"));
+            int releasedLevel = await ReportedLevelAsync(primary);
+            await AllAtLevelAsync(cluster, releasedLevel);
+            string epoch = await cluster.EpochAsync();
+            int[] postmasters = [.. cluster.DataNodes.Select(static node => node.PostmasterId())];
+            await using Writer writer = await Writer.StartAsync(cluster);
+
+            foreach (TestNode node in (TestNode[])[cluster["witness1"], replica, primary])
+            {
+                Assert.Equal(releasedLevel, (int)(await cluster.StateAsync())["feature_level"]!);
+                await UpgradeAsync(cluster, node);
+                await writer.MoreAsync(50);
+            }
+
+            await AllAtLevelAsync(cluster, ClusterStateMachine.SupportedFeatureLevel);
+            await writer.MoreAsync(50);
+            Assert.Empty(writer.Failures);
+            Assert.Equal(epoch, await cluster.EpochAsync());
+            Assert.Equal(postmasters, cluster.DataNodes.Select(static node => node.PostmasterId()));
+
+            // The new agents stop and promote PostgreSQL through the guards of the release.
+            await cluster.SwitchOverAsync();
+            await writer.MoreAsync(50);
+            await cluster.VerifyAsync(writer);
+        });
+    }
+
+    private static async Task UpgradeAsync(TestCluster cluster, TestNode node)
+    {
+        string[] validate = ["--validate-config", cluster.File, "--name", node.Name, "--ignore-listen-port"];
+        Printed validated = await Product.RunAsync(cluster.Root, node.IsWitness ? ["witness", .. validate] : validate);
+        Assert.True(validated.ExitCode == 0, validated.Output + validated.Error);
+        node.KillAgent();
+        node.Executable = Product.Executable;
+        node.Start();
+        await cluster.WholeAsync();
+        // A change that every node applies proves that both versions take part in one Raft group.
+        long lag = 100_000_000 + node.ApiPort;
+        Assert.Equal(200, (await cluster.PatchConfigAsync(new JsonObject { ["maximum_lag_on_failover"] = lag })).Status);
+        foreach (TestNode other in cluster.Nodes)
+        {
+            await Wait.UntilAsync($"{other.Name} to apply a change after the upgrade of {node.Name}",
+                async () => (long?)(await other.GetAsync("/config")).Json?["maximum_lag_on_failover"] == lag);
+        }
+        await Wait.UntilAsync($"patroni-raft list to show a healthy cluster after the upgrade of {node.Name}", async () =>
+            await cluster.CommandAsync("list", "-f", "tsv") is { ExitCode: 0, Output: var list }
+            && list.Contains("Leader\trunning", StringComparison.Ordinal) && list.Contains("streaming", StringComparison.Ordinal));
+    }
+
+    private static async Task<int> ReportedLevelAsync(TestNode primary) =>
+        (int)(await primary.GetAsync("/state")).Json!["members"]![primary.Name]!["raft"]!["report"]!["feature_level"]!;
+
+    private static Task AllAtLevelAsync(TestCluster cluster, int level) => Wait.UntilAsync($"feature level {level} on all nodes", async () =>
+        (await cluster.WhereAsync(async node => (int?)(await node.GetAsync("/state")).Json?["feature_level"] == level)).Length == cluster.Nodes.Count);
+
+    /// <summary>Reports the test as not run when no build of the release is available.</summary>
+    private sealed class ReleaseFactAttribute : FactAttribute
+    {
+        public ReleaseFactAttribute()
+        {
+            if (string.IsNullOrEmpty(Released))
+                Skip = "PATRONI_RAFT_RELEASED is not set. ./test builds the release only if the git history has the commit in tests/releases/latest.";
+        }
+    }
+}
