@@ -90,6 +90,13 @@ internal abstract class ManagedCluster : IAsyncDisposable
         return Wait.UntilAsync("the agents to exit", () => agents.Values.All(agent => agent.HasExited));
     }
 
+    /// <summary>Signals the agent of one node, and waits for its exit.</summary>
+    protected Task StopAgentAsync(NodeAddress node, int signal)
+    {
+        ProcessControl.Signal(agents[node.Name].Id, signal);
+        return agents[node.Name].WaitForExitAsync();
+    }
+
     /// <summary>The crash of all hosts at once.</summary>
     public void Crash()
     {

@@ -42,6 +42,9 @@ internal sealed class Outages : IAsyncDisposable
         return new Outages(primary, new Writer(Enumerable.Repeat(primary, sessions), Pace));
     }
 
+    /// <summary>Waits until that many more rows were acknowledged.</summary>
+    public Task MoreAsync(int rows) => writer.MoreAsync(rows);
+
     /// <summary>Waits until writes have been acknowledged without a longer pause for the given time.</summary>
     public async Task WaitSteadyAsync(TimeSpan steady, TimeSpan limit)
     {

@@ -2,15 +2,16 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
 using Patroni.Raft.Bench.Faults;
+using Patroni.Raft.Bench.Load;
 
 const string Usage = """
     Measures patroni-raft against Patroni with etcd on this machine and prints one markdown table. Start it with bench/run.
 
       --systems NAME[,NAME...]    what to measure: patroni (with etcd), etcd (alone), ours, http (ours over raft.transport: http);
-                                  default: patroni,ours,http
+                                  default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults and probes run only when named, and print their own tables (docs/benchmarks.md)
+                                  faults, probes and load run only when named, and print their own tables (docs/benchmarks.md)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5)
@@ -19,6 +20,17 @@ const string Usage = """
       --load-seconds N            length of each load on the REST API (default 10)
       --lease-seconds N           how long a cluster at its lowest timing is loaded to see whether it keeps its lease (default 60)
       --raw FILE                  where raw numbers are appended, one JSON object a line (default: bench-raw.jsonl)
+
+    With --only load (0 omits a row):
+      --idle-switchovers N        switchovers without load (default 10)
+      --switchovers N             switchovers under load (default 10)
+      --kills N                   kills of the postmaster under load, in asynchronous and again in synchronous mode (default 3)
+      --bootstraps N              new clusters whose primary's host crashes at once (default 5)
+      --crashes N                 further host crashes in the last of these clusters (default 15)
+      --baseline-runs N           upper limit of each count for Patroni, and of the slow rows for PostgreSQL alone (default 3)
+      --patroni-crashes N         host crashes of Patroni, which take about a minute each (default 1)
+      --scale N                   scale factor of pgbench (default 30)
+      --wal-mib N                 WAL that pgbench writes before a kill; a quarter of it before a switchover (default 64)
     """;
 
 var values = new Dictionary<string, string>();
@@ -35,8 +47,14 @@ for (var i = 0; i < args.Length; i += 2)
 
 int Number(string name, int otherwise) => values.TryGetValue(name, out var text) ? int.Parse(text, CultureInfo.InvariantCulture) : otherwise;
 
-var systems = values.GetValueOrDefault("systems", "patroni,ours,http").Split(',');
 var only = values.GetValueOrDefault("only")?.Split(',') ?? [];
+var systems = values.GetValueOrDefault("systems", only is ["load"] ? "postgres,patroni,ours" : "patroni,ours,http").Split(',');
+if (only.Contains("load") && (only.Length > 1 || systems.Except(["postgres", "patroni", "ours"]).Any()))
+{
+    Console.Error.WriteLine("--only load cannot be combined with other names, and its systems are postgres, patroni and ours.");
+    return 2;
+}
+
 var faults = values.GetValueOrDefault("faults")?.Split(',');
 if (faults?.Except(Fault.All.Select(fault => fault.Name)).FirstOrDefault() is { } unknown)
 {
@@ -51,7 +69,7 @@ if (Number("parallel", 1) < 1 || (faults is not null && !only.Contains("faults")
 }
 
 var options = new BenchOptions(
-    [.. systems.Select(name => name switch
+    [.. systems.Where(_ => only is not ["load"]).Select(name => name switch
     {
         "patroni" or "etcd" => SystemUnderTest.Patroni,
         "ours" => SystemUnderTest.PatroniRaft,
@@ -59,7 +77,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -84,6 +102,13 @@ try
     if (only.Contains("probes"))
     {
         await ProbeCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token);
+    }
+
+    if (only is ["load"])
+    {
+        var counts = new LoadOptions(Number("idle-switchovers", 10), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
+            Number("crashes", 15), Number("baseline-runs", 3), Number("patroni-crashes", 1), Number("scale", 30), Number("wal-mib", 64));
+        exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("faults"))

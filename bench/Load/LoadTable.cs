@@ -1,0 +1,165 @@
+using Npgsql;
+
+namespace Patroni.Raft.Bench.Load;
+
+/// <summary>The run counts and sizes of <c>--only load</c>. The usage text describes them.</summary>
+internal sealed record LoadOptions(
+    int IdleSwitchovers, int Switchovers, int Kills, int Bootstraps, int Crashes, int BaselineRuns, int PatroniCrashes, int Scale, int WalMib);
+
+/// <summary>Measures write outages under load and their worst case, one system after the other, and prints the table.</summary>
+internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> systems, LoadOptions options)
+{
+    private const string Plain = "postgres", Patroni = "patroni", Ours = "ours";
+
+    private static readonly string[] Titles =
+    [
+        "Switchover, idle", "Switchover under load", "Postmaster killed under load", "Postmaster killed under load, synchronous",
+        "Host crash right after bootstrap, synchronous", "Host crash right after a failover, synchronous",
+    ];
+
+    private readonly List<(Row Row, string System, LoadRun? Run)> runs = [];
+
+    private enum Row { IdleSwitchover, Switchover, Kill, SynchronousKill, CrashAfterBootstrap, CrashAfterFailover }
+
+    private IEnumerable<string> Systems => new[] { Plain, Patroni, Ours }.Where(systems.Contains);
+
+    /// <summary>Returns whether every run of patroni-raft succeeded without losing a row.</summary>
+    public async Task<bool> PrintAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            foreach (var system in Systems)
+            {
+                await UnderLoadAsync(system, cancellation);
+                await CrashesAsync(system, cancellation);
+            }
+        }
+        finally
+        {
+            Print();
+        }
+
+        return runs.Where(static one => one.System == Ours).All(static one => one.Run is { Failure: null, Lost: 0 });
+    }
+
+    private async Task UnderLoadAsync(string system, CancellationToken cancellation)
+    {
+        if (options is { IdleSwitchovers: 0, Switchovers: 0, Kills: 0 }) return;
+        var plan = new ClusterPlan(Timing.PatroniLowest)
+        {
+            Adjust = static (_, settings) => settings["postgresql"]!["parameters"]!["shared_buffers"] = "1GB",
+        };
+        long walBytes = (long)options.WalMib << 20;
+        await OnClusterAsync(system, "load", plan, async (scenarios, repeat) =>
+        {
+            await repeat(Row.IdleSwitchover, options.IdleSwitchovers, () => scenarios.SwitchoverAsync(0));
+            if (options is { Switchovers: 0, Kills: 0 }) return;
+            await scenarios.FillAsync(options.Scale);
+            await repeat(Row.Switchover, options.Switchovers, () => scenarios.SwitchoverAsync(walBytes / 4));
+            await repeat(Row.Kill, options.Kills, () => scenarios.KillPostmasterAsync(walBytes));
+            await scenarios.SynchronizeAsync();
+            await repeat(Row.SynchronousKill, options.Kills, () => scenarios.KillPostmasterAsync(walBytes));
+        }, cancellation);
+    }
+
+    /// <summary>Each crash follows as soon as the cluster has a synchronous standby again. The last new cluster gets the further crashes.</summary>
+    private async Task CrashesAsync(string system, CancellationToken cancellation)
+    {
+        var (bootstraps, crashes) = system == Patroni
+            ? (Math.Min(Math.Min(options.Bootstraps, options.PatroniCrashes), 1), options.PatroniCrashes - 1)
+            : (Count(system, options.Bootstraps), options.Crashes);
+        for (var i = 1; i <= bootstraps; i++)
+        {
+            var further = i == bootstraps ? crashes : 0;
+            await OnClusterAsync(system, $"crash{i}", new(Timing.PatroniUsual) { SynchronousMode = "on" }, async (scenarios, repeat) =>
+            {
+                await repeat(Row.CrashAfterBootstrap, 1, scenarios.CrashHostAsync);
+                await repeat(Row.CrashAfterFailover, further, scenarios.CrashHostAsync);
+            }, cancellation);
+        }
+    }
+
+    private int Count(string system, int wanted) => system == Ours ? wanted : Math.Min(wanted, options.BaselineRuns);
+
+    /// <summary>A run that leaves the cluster broken counts as failed, and ends the runs on that cluster.</summary>
+    private async Task OnClusterAsync(string system, string name, ClusterPlan plan,
+        Func<LoadScenarios, Func<Row, int, Func<Task<LoadRun>>, Task>, Task> work, CancellationToken cancellation)
+    {
+        await using ManagedCluster cluster = system switch
+        {
+            Plain => new PlainCluster(workplace, plan),
+            Patroni => new PatroniEtcdCluster(workplace, plan),
+            _ => new PatroniRaftCluster(workplace, plan, "tcp"),
+        };
+        var current = cluster.IsSynchronous ? Row.CrashAfterBootstrap : Row.IdleSwitchover;
+        try
+        {
+            var scenarios = new LoadScenarios(cluster, workplace);
+            await scenarios.BootstrapAsync().WaitAsync(cancellation);
+            await work(scenarios, async (row, wanted, measure) =>
+            {
+                current = row;
+                var count = (system, row) is (Plain, Row.IdleSwitchover) ? wanted : Count(system, wanted);
+                for (var i = 0; i < count; i++)
+                {
+                    var run = await measure().WaitAsync(cancellation);
+                    runs.Add((row, system, run));
+                    Tell(system, row, $"outage {run.Outage.TotalSeconds:0.000} s, rejoin {run.Rejoin.TotalSeconds:0.00} s, lost {run.Lost} {run.Failure}");
+                }
+            }).WaitAsync(cancellation);
+        }
+        catch (Exception e) when (e is InvalidOperationException or TimeoutException or IOException or NpgsqlException)
+        {
+            runs.Add((current, system, null));
+            Tell(system, current, $"failed: {e.Message}");
+        }
+        finally
+        {
+            SaveLogs(cluster, $"{system}-{name}");
+        }
+    }
+
+    private static void Tell(string system, Row row, string text) =>
+        Console.Error.WriteLine($"{DateTime.Now:HH:mm:ss.fff} {system}, {Titles[(int)row]}: {text}");
+
+    private static void SaveLogs(ManagedCluster cluster, string name)
+    {
+        var target = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "load", name)).FullName;
+        foreach (var node in cluster.Nodes)
+        {
+            foreach (var log in Directory.EnumerateFiles(node.Directory, "*.log", SearchOption.AllDirectories))
+                File.Copy(log, Path.Combine(target, $"{node.Name}-{Path.GetFileName(log)}"), overwrite: true);
+        }
+    }
+
+    private void Print()
+    {
+        Console.WriteLine($"{Report.Heading(workplace)}. Load is pgbench at scale {options.Scale} with 4 clients and 1 GB of shared buffers. "
+            + $"A kill follows {options.WalMib} MiB of WAL, and a switchover a quarter of that. "
+            + $"Host crashes use {Timing.PatroniUsual}, and the other rows {Timing.PatroniLowest}.\n");
+        Console.WriteLine("| Scenario | System | Outage, median | Outage, maximum | Succeeded | Lost rows | All standbys stream again, median | Maximum |");
+        Console.WriteLine("|---|---|---|---|---|---|---|---|");
+        foreach (var row in runs.GroupBy(static one => one.Row).OrderBy(static group => group.Key))
+        {
+            var title = Titles[(int)row.Key];
+            foreach (var cell in row.GroupBy(static one => one.System, static one => one.Run))
+            {
+                LoadRun[] good = [.. cell.OfType<LoadRun>().Where(static run => run.Failure is null)];
+                Console.WriteLine($"| {title} | {NameOf(cell.Key)} | {MedianAndMaximum(good.Select(static run => run.Outage))} "
+                    + $"| {good.Length} of {cell.Count()} | {cell.Sum(static run => run?.Lost)} | {MedianAndMaximum(good.Select(static run => run.Rejoin))} |");
+                title = "";
+            }
+        }
+
+        Console.WriteLine();
+    }
+
+    private string NameOf(string system) =>
+        system == Plain ? "PostgreSQL alone" : Report.FirstLine(system == Patroni ? workplace.Patroni : workplace.PatroniRaft, "--version");
+
+    private static string MedianAndMaximum(IEnumerable<TimeSpan> times)
+    {
+        double[] seconds = [.. times.Select(static time => time.TotalSeconds).Order()];
+        return seconds.Length == 0 ? "- | -" : $"{(seconds[(seconds.Length - 1) / 2] + seconds[seconds.Length / 2]) / 2:0.00} s | {seconds[^1]:0.00} s";
+    }
+}
