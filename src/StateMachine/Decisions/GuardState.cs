@@ -47,6 +47,11 @@ public sealed record GuardState
         : lease.Unbounded ? long.MaxValue
         : lease.FenceStartMs - AddressRules.LeadMs;
 
+    /// <summary>Whether the present agent has ordered a writable start or a promotion. Until then, <see cref="Highest"/> may be of a deleted cluster.</summary>
+    private bool HasAgentOrdered { get; init; }
+
+    private bool IsIdle => !IsArmed && !Fencing && UnderWay == 0 && Addressed is null;
+
     /// <summary>Whether the instance may be writable.</summary>
     public bool IsArmed => Ordered is not null || Declared is not null;
 
@@ -64,9 +69,11 @@ public sealed record GuardState
     /// <returns>The new state, or the reason why the agent is not believed.</returns>
     public (GuardState State, string? Refusal) Tell(HeldLease? lease, bool mayBeWritable)
     {
-        if (lease is not null && lease.Epoch < Highest) return (this, $"epoch {lease.Epoch} is older than {Highest}, which was seen");
+        // A new agent may have found the guard armed, or may have inherited a lease, in the directory of a deleted cluster.
+        Epoch highest = IsIdle && !HasAgentOrdered ? Epoch.None : Highest;
+        if (lease is not null && lease.Epoch < highest) return (this, $"epoch {lease.Epoch} is older than {Highest}, which was seen");
         if (mayBeWritable && lease is null) return (this, "nothing may be writable without a lease");
-        GuardState next = this with { Lease = lease, Declared = mayBeWritable ? lease!.Epoch : null };
+        GuardState next = this with { Highest = highest, Lease = lease, Declared = mayBeWritable ? lease!.Epoch : null };
         return (mayBeWritable ? next with { Highest = lease!.Epoch } : next, null);
     }
 
@@ -87,7 +94,7 @@ public sealed record GuardState
         if (epoch < Highest) return (this, $"epoch {epoch} is older than {Highest}, which was seen");
         if (Lease is not { } lease || lease.Epoch != epoch) return (this, $"no lease of epoch {epoch} is known");
         if (!lease.Permits(nowMs)) return (this, $"the lease of epoch {epoch} is over");
-        return (this with { Highest = epoch, Ordered = epoch, UnderWay = UnderWay + 1, Orders = Orders + 1 }, null);
+        return (this with { Highest = epoch, HasAgentOrdered = true, Ordered = epoch, UnderWay = UnderWay + 1, Orders = Orders + 1 }, null);
     }
 
     /// <summary>Begins a start as a standby, in the same step in which the proof that nothing is left undoes the arm of the former launch.</summary>
@@ -137,5 +144,5 @@ public sealed record GuardState
     public GuardState Prolong(HeldLease? file, HeldLease? knownAtRead) => Lease == knownAtRead ? Prolong(file) : this;
 
     /// <summary>A new agent speaks. When nothing is armed or under way, epochs of a group that no longer exists must not bar those of a new one.</summary>
-    public GuardState NewAgent() => IsArmed || Fencing || UnderWay > 0 || Addressed is not null ? this : Empty with { Orders = Orders };
+    public GuardState NewAgent() => IsIdle ? Empty with { Orders = Orders } : this with { HasAgentOrdered = false };
 }

@@ -146,7 +146,7 @@ public sealed class GuardStateTests
         Assert.Equal(GuardState.UnderFence, fencing.BeginStandby(fencing.Orders).Refusal);
         GuardState renewed = Accepted(fencing.Tell(Lease(Second, 99_000), false));
         Assert.Equal(GuardState.UnderFence, renewed.Begin(Second, 5_000).Refusal);
-        Assert.Equal(fencing, fencing.NewAgent());
+        Assert.Equivalent(fencing, fencing.NewAgent(), strict: true);
 
         GuardState ended = fencing.EndFence(fencing.Orders);
         Assert.Null(ended.FenceDueMs);
@@ -204,7 +204,7 @@ public sealed class GuardStateTests
     public void A_new_agent_finds_an_armed_guard_as_it_was_and_an_idle_one_open_for_a_new_group()
     {
         GuardState armed = Accepted(Leased(Lease(Second, 10_000)).Begin(Second, 0)).End();
-        Assert.Equal(armed, armed.NewAgent());
+        Assert.Equivalent(armed, armed.NewAgent(), strict: true);
         GuardState idle = armed.Emptied(armed.Orders).NewAgent();
         Assert.Equal(4_750, Accepted(idle.Tell(Lease(First, 5_000), true)).FenceDueMs);
     }
