@@ -51,7 +51,8 @@ internal static class HandoverPlanner
         {
             if (!state.Members.Values.Any(member => MemberTags.Of(member.Report).Site == site))
                 return new HandoverPlan.Refused(412, $"switchover is not possible: can not find members in site {site}");
-            SwitchoverChoice choice = SwitchoverRules.Choose(state, from, null, (state.Leadership as Led)?.Promotion.Timeline ?? default, true, site);
+            SwitchoverChoice choice = SwitchoverRules.Choose(
+                SwitchoverRules.WithoutLag(state), from, null, (state.Leadership as Led)?.Promotion.Timeline ?? default, true, site);
             if (choice.Candidate is null) return new HandoverPlan.Refused(412, $"switchover is not possible: {choice.Refusal}");
             body = body with { Candidate = choice.Candidate };
         }
@@ -106,13 +107,13 @@ internal static class HandoverPlanner
     private static bool IsSynchronous(ClusterState state, NodeName node) => state.Sync.Standbys.Any(member => member.Node == node);
 
     /// <summary>
-    /// Why a member cannot take over, or null. A switchover asks what the leader will ask before it gives way; in a failover the
-    /// operator decides about lag.
+    /// Why a member cannot take over, or null. A switchover asks what the leader will ask before it gives way, except for
+    /// replication lag, for which the leader waits. In a failover the operator decides about lag.
     /// </summary>
     private static string? Limitation(ClusterState state, Member member, bool switchover, bool acceptsDataLoss)
     {
         if (member.Name == state.Leader) return "already the leader";
-        if (switchover) return SwitchoverRules.WhyUnfit(state, member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
+        if (switchover) return SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
         if (member.Presence != MemberPresence.Alive) return "its agent is not reporting";
         if (member.Report.State != PostgresState.Running) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
         if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;

@@ -109,6 +109,7 @@ public static partial class NodeDecisions
             VacancyReason reason = request.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return Release(view, lease, reason, $"{(reason == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
+        if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && AwaitLastReport(view, led, due) is { } report) return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
         if (view.State.Settings.IsStandbyCluster && view.Remote is { IsTwin: false } remote && remote.Epoch == lease.Epoch
             && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !FoundNothingToRewind(view)

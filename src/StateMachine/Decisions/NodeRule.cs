@@ -209,6 +209,7 @@ public sealed class NodeRule
     internal static readonly NodeRule StandbyFollowRemote = new("standby.follow-remote", RuleKind.Routine);
     internal static readonly NodeRule StandbyReport = new("standby.report", RuleKind.Routine);
     internal static readonly NodeRule StandbyStart = new("standby.start", RuleKind.Routine);
+    internal static readonly NodeRule SwitchoverCatchUp = new("switchover.catch-up", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverClientsReturn = new("switchover.clients-return", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverClientsStay = new("switchover.clients-stay", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverHoldClients = new("switchover.hold-clients", RuleKind.Routine);

@@ -156,6 +156,11 @@ public sealed record NodeView
     /// <summary>Since when this agent has seen that it is the recorded primary and its lease is over, CLOCK_BOOTTIME milliseconds; null otherwise.</summary>
     public long? UnrenewedSinceMs { get; init; }
 
+    /// <summary>
+    /// On the leader: the switchover request that only replication lag holds up, and since when, in CLOCK_BOOTTIME milliseconds. Null otherwise.
+    /// </summary>
+    public (long RequestIndex, long SinceMs)? CandidateLag { get; init; }
+
     /// <summary>Whether PostgreSQL has run without interruption since this agent last saw it stream.</summary>
     public bool HasStreamedSinceStart { get; init; }
 

@@ -12,6 +12,14 @@ public sealed record SwitchoverChoice(NodeName? Candidate, string Refusal);
 /// <summary>Fitness of members for a planned change of the primary.</summary>
 public static class SwitchoverRules
 {
+    /// <summary>How long a candidate gets to catch up before the primary stops, and again to answer in the election, in milliseconds.</summary>
+    internal const long CandidateWaitMs = 10_000;
+
+    /// <summary>The state as if no member had replication lag.</summary>
+    /// <param name="state">The applied state.</param>
+    public static ClusterState WithoutLag(ClusterState state) =>
+        state.Leadership is Led led ? state with { Leadership = led with { Lease = led.Lease with { KnownLsn = default } } } : state;
+
     /// <summary>Chooses the named candidate if it is fit, or the best member.</summary>
     /// <param name="state">The applied state.</param>
     /// <param name="leader">The present primary.</param>

@@ -68,7 +68,6 @@ public static class Succession
     }
 
     /// <summary>An election does not apply <c>maximum_lag_on_failover</c> to synchronous standbys, nor in a standby cluster.</summary>
-    private static ClusterState ForElection(ClusterState state) => state.Leadership is Led led && (state.Sync.Leader is not null || state.IsStandbyCluster)
-        ? state with { Leadership = led with { Lease = led.Lease with { KnownLsn = default } } }
-        : state;
+    private static ClusterState ForElection(ClusterState state) =>
+        state.Sync.Leader is not null || state.IsStandbyCluster ? SwitchoverRules.WithoutLag(state) : state;
 }

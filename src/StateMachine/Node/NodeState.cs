@@ -62,6 +62,9 @@ public sealed record NodeState
     /// <inheritdoc cref="NodeView.UnrenewedSinceMs"/>
     public long? UnrenewedSinceMs { get; init; }
 
+    /// <inheritdoc cref="NodeView.CandidateLag"/>
+    public (long RequestIndex, long SinceMs)? CandidateLag { get; init; }
+
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
 

@@ -69,11 +69,9 @@ public sealed class HandoverEndpointTests
     [Theory]
     [InlineData("{\"nofailover\":true}", "running", "nofailover")]
     [InlineData("{}", "stopped", "is not running")]
-    [InlineData("{}", "lagging", "replication lag is 2097152 bytes")]
     public async Task A_candidate_that_cannot_take_over_is_refused_with_the_reason(string tags, string state, string part)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
-        if (state == "lagging") api.Node.Cluster.Renew(RecordedCluster.Position.Value + 2097152);
         api.Node.Do(
             new TouchMember(
                 Node1, RecordedCluster.Report(1) with { TagsJson = tags, State = state == "stopped" ? PostgresState.Stopped : PostgresState.Running }));
@@ -81,6 +79,14 @@ public sealed class HandoverEndpointTests
         Assert.Equal(412, status);
         Assert.StartsWith("switchover is not possible: no good candidates have been found", text);
         Assert.Contains(part, text);
+    }
+
+    [Fact]
+    public async Task Replication_lag_is_left_to_the_leader()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        api.Node.Cluster.Renew(RecordedCluster.Position.Value + 2097152);
+        Assert.IsType<HandoverPlan.Accepted>(HandoverPlanner.Plan(api.Node.Cluster.State, new(RecordedCluster.Name(0), Node1, null), false, default));
     }
 
     [Fact]

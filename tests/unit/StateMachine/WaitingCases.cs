@@ -69,6 +69,8 @@ internal static class WaitingCases
         ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast) with { Contact = Gone }),
         ["rejoin.rewind-failed"] =
             (2, "rejoin.rewind", Follower(Stopped).Failed(ActionKind.Rewind) with { Data = new UnfinishedData(UnfinishedWork.Rewind) }),
+        ["switchover.catch-up"] = (10, "switchover.no-candidate", Leader(Primary, AskSwitchover, WriteMuch) with { CandidateLag = (1, Now) }),
+        ["switchover.catch-up after the stop"] = (2, "leader.restart-in-place", Leader(Stopped, AskSwitchover, WriteMuch).Did(ActionKind.Stop)),
         ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),
         ["switchover.stay-down"] = (30, "follow.start", Follower(Stopped).HoldingClients()),
         ["sync.leave"] =
@@ -194,6 +196,8 @@ internal static class WaitingCases
         cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(1000)));
         cluster.Renew(1000);
     }
+
+    private static void WriteMuch(TestCluster cluster) => cluster.Renew(16 << 20);
 
     private static void AskSwitchover(TestCluster cluster)
     {
