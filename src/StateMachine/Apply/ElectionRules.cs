@@ -167,7 +167,7 @@ public static class ElectionRules
     }
 
     /// <summary>Whether a node has the shutdown checkpoint of a primary that stopped cleanly, hence everything: nobody need confirm it.</summary>
-    private static bool HasShutdown(ClusterState state, Vacancy vacancy, Stand stand) =>
+    internal static bool HasShutdown(ClusterState state, Vacancy vacancy, Stand stand) =>
         vacancy.RequiredLsn.IsValid && stand.EndOfWal > vacancy.RequiredLsn && stand.Timeline == state.LatestPromotion?.Timeline;
 
     /// <summary>

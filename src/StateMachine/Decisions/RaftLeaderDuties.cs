@@ -17,8 +17,6 @@ public sealed record RaftLeaderDuty(Command Command, string Rule);
 /// </summary>
 public static class RaftLeaderDuties
 {
-    private const long LongestCloseWaitMs = 1000;
-
     /// <summary>What to propose now.</summary>
     /// <param name="self">This node, which leads the Raft group.</param>
     /// <param name="state">The applied state.</param>
@@ -102,21 +100,10 @@ public static class RaftLeaderDuties
 
     private static long CloseDueMs(ClusterState state, Vacancy vacancy, ExpiryTimers clock, long startedMs, FailsafePromise? promise)
     {
-        long due = CloseDueMs(state, vacancy, clock, startedMs);
+        long due = ElectionTimeouts.DueMs(state, vacancy, clock, startedMs);
         // The candidate of an operator promised what this node promised: to close before it may stand would let the request lapse and others in.
         return vacancy.Candidate is not null && promise is { } given && given.Binds(state, due)
-            ? given.UntilMs + Math.Min(state.Settings.LoopWaitMs, LongestCloseWaitMs)
+            ? given.UntilMs + ElectionTimeouts.UsualMs(state)
             : due;
-    }
-
-    private static long CloseDueMs(ClusterState state, Vacancy vacancy, ExpiryTimers clock, long startedMs)
-    {
-        bool triedWithTheseAnswers = vacancy.LastFruitlessIndex > 0 && vacancy.LastAnswerIndex <= vacancy.LastFruitlessIndex;
-        if (triedWithTheseAnswers) return clock.FruitlessAtMs + state.Settings.TtlMs;
-        // Whoever else is slow to answer is better than a node that people work on.
-        bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
-        long due = clock.VacancyAtMs + (onlySpared ? state.Settings.TtlMs : Math.Min(state.Settings.LoopWaitMs, LongestCloseWaitMs));
-        bool groupJustStarted = clock.VacancyAtMs - startedMs < state.Settings.TtlMs;
-        return groupJustStarted ? Math.Max(due, startedMs + state.Settings.TtlMs) : due;
     }
 }
