@@ -9,6 +9,9 @@ internal static class ElectionTimeouts
 {
     private const long LongestWaitMs = 1_000;
 
+    /// <summary>When no missing answer can change the winner, answers are awaited only so that <c>explain</c> can show them.</summary>
+    private const long DecidedWaitMs = 200;
+
     /// <summary>The usual wait, in milliseconds.</summary>
     public static long UsualMs(ClusterState state) => Math.Min(state.Settings.LoopWaitMs, LongestWaitMs);
 
@@ -23,6 +26,7 @@ internal static class ElectionTimeouts
         if (PreferredWinner(state, vacancy) is { } winner)
         {
             if (vacancy.Reason == VacancyReason.Switchover && ElectionRules.HasShutdown(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
+            if (IsProvenSynchronous(state, vacancy, winner)) return clock.VacancyAtMs + (IsDecided(state, vacancy) ? DecidedWaitMs : UsualMs(state));
         }
         long ttlMs = state.Settings.TtlMs;
         bool triedWithTheseAnswers = vacancy.LastFruitlessIndex > 0 && vacancy.LastAnswerIndex <= vacancy.LastFruitlessIndex;
@@ -47,6 +51,19 @@ internal static class ElectionTimeouts
         && !vacancy.Barred.Contains(winner.Node) && state.Members.GetValueOrDefault(winner.Node) is { Maintenance: null }
             ? winner
             : null;
+
+    /// <summary>
+    /// Whether the synchronous set proves that the winner has every acknowledged commit. A standby that was restarted proves
+    /// nothing, because its files may have been replaced by a snapshot. Lower feature levels do not record restarts.
+    /// </summary>
+    private static bool IsProvenSynchronous(ClusterState state, Vacancy vacancy, Stand winner) =>
+        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, Handover: not { AcceptsDataLoss: true } }
+        && state.Sync.Contains(winner.Node, winner.Incarnation)
+        && vacancy.Stands.Values.All(stand => stand.Continuity == DataContinuity.Continuous || !state.Sync.Contains(stand.Node, stand.Incarnation));
+
+    /// <summary>Only the synchronous set can win. In strict mode the other members matter as well, for <see cref="CatchUpRules"/>.</summary>
+    private static bool IsDecided(ClusterState state, Vacancy vacancy) =>
+        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: false } && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
 
     private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);
 }
