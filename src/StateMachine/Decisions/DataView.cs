@@ -60,6 +60,9 @@ public sealed record PresentData(
     /// </summary>
     public bool IsBackup { get; init; }
 
+    /// <summary>Where crash recovery would begin, according to the control file; 0/0 when that is not known.</summary>
+    public Lsn RedoLsn { get; init; }
+
     /// <summary>Highest timeline of which any WAL or history file is there, replayed or not; unknown (0) when it was not looked for.</summary>
     public TimelineId NewestWal { get; init; }
 

@@ -99,7 +99,7 @@ public static class SyncPolicy
     }
 
     /// <summary>What rules a member out whatever the primary sees of it; null when nothing does.</summary>
-    private static SyncReason? WhyUnable(Member member) =>
+    internal static SyncReason? WhyUnable(Member member) =>
         member.Fence is not null ? SyncReason.Fenced
         : member.Presence != MemberPresence.Alive ? SyncReason.Silent
         : MemberTags.Of(member.Report).SyncPriority <= 0 ? SyncReason.NoSync
