@@ -47,7 +47,12 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         if (options is { IdleSwitchovers: 0, Switchovers: 0, Kills: 0 }) return;
         var plan = new ClusterPlan(Timing.PatroniLowest)
         {
-            Adjust = static (_, settings) => settings["postgresql"]!["parameters"]!["shared_buffers"] = "1GB",
+            Adjust = static (_, settings) =>
+            {
+                settings["postgresql"]!["parameters"]!["shared_buffers"] = "1GB";
+                // The default of both systems. Under load, replicas exceed it for moments.
+                settings["bootstrap"]!["dcs"]!["maximum_lag_on_failover"] = 1 << 20;
+            },
         };
         long walBytes = (long)options.WalMib << 20;
         await OnClusterAsync(system, "load", plan, async (scenarios, repeat) =>
