@@ -64,6 +64,9 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.SynchronousSetNotHeld when view.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
                 view with { Stall = StallTracker.None },
             Mutation.StuckSenderIgnored when view.Stall.Cause == StallCause.SenderStuck => view with { Stall = StallTracker.None },
+            Mutation.FailingLoginsIgnored when view.Stall.Cause == StallCause.FailingLogins => view with { Stall = StallTracker.None },
+            Mutation.OnlyCopyNotRestarted when StallRules.IsEstablished(view) && !StallRules.FailsOver(view) && view.Stall.Cause == StallCause.NotAccepting =>
+                view with { Stall = StallTracker.None },
             Mutation.HungStandbyLeaderKept => view with { Stall = StallTracker.None },
             Mutation.CutOffStandbyLeaderKept => view with { RemoteOutage = null },
             Mutation.CatchUpSkipped when State.Leadership is Elected =>

@@ -170,6 +170,10 @@ internal enum Mutation
     ServedClientsIgnored,
     /// <summary>A stopped WAL sender is no stall.</summary>
     StuckSenderIgnored,
+    /// <summary>A primary whose new connections all fail is kept.</summary>
+    FailingLoginsIgnored,
+    /// <summary>A hung postmaster is left alone if no standby can be elected.</summary>
+    OnlyCopyNotRestarted,
     /// <summary>A primary that was fenced for lack of a quorum stays down.</summary>
     NoReadOnlyRestart,
     /// <summary>A standby leader keeps its lease although only the other members reach the remote primary.</summary>

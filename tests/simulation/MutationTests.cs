@@ -83,6 +83,8 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.SynchronousSetNotHeld, Plot.Stalls, ["live"]),
         (Mutation.ServedClientsIgnored, Plot.Stalls, ["calm"]),
         (Mutation.StuckSenderIgnored, Plot.Stalls, ["live"]),
+        (Mutation.FailingLoginsIgnored, Plot.Stalls, ["live"]),
+        (Mutation.OnlyCopyNotRestarted, Plot.Stalls, ["live"]),
         (Mutation.NoReadOnlyRestart, Plot.Stalls, ["live"]),
         (Mutation.CutOffStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
         (Mutation.HungStandbyLeaderKept, Plot.StandbyStalls, ["live"]),

@@ -20,6 +20,10 @@ internal enum StallFault
     Overload,
     /// <summary>The WAL senders stay connected and send nothing.</summary>
     SendersStopped,
+    /// <summary>The host allows no new process, so every new connection fails.</summary>
+    ForksFail,
+    /// <summary>The postmaster is stopped, and so is PostgreSQL on every standby.</summary>
+    NoSuccessor,
     /// <summary>No Raft traffic flows. Clients can only read.</summary>
     QuorumLost,
     /// <summary>This member of a standby cluster cannot reach the remote primary.</summary>
@@ -47,10 +51,14 @@ internal sealed partial class Nemesis
         StallFault fault = world.Rng.Pick(StallFaults);
         // A crash loop right after two failovers backs off on purpose.
         if (fault == StallFault.CrashLoop && stalls >= 2) fault = StallFault.AllStopped;
+        // Without standbys, synchronous commits wait for a reason of their own.
+        if (fault == StallFault.NoSuccessor && world.Options.Synchronous) fault = StallFault.PostmasterStopped;
         Epoch epoch = world.Log.State.Lease!.Epoch;
         stalls++;
         Say($"{fault} on {primary.Name}, until further notice");
-        primary.Pg.Stall = fault;
+        primary.Pg.Stall = fault == StallFault.NoSuccessor ? StallFault.PostmasterStopped : fault;
+        if (fault == StallFault.NoSuccessor)
+            foreach (SimNode standby in world.Nodes.Where(node => node != primary)) standby.Pg.HungUntil = world.Now + ServedWithinMs;
         primary.Wake();
         if (fault == StallFault.CrashLoop) CrashAgain(primary);
         foreach (SimNode node in world.Nodes) node.RaftCut = fault == StallFault.QuorumLost;

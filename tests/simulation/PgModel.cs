@@ -259,7 +259,8 @@ internal sealed class PgModel(World world, SimHost host)
             case Processes.Stopping when WasWritable && !IsHung && world.Rng.Chance(0.1):
                 Append(null);
                 break;
-            case Processes.Primary when !IsHung && Stall is not (StallFault.PortBlocked or StallFault.WalStuck) && world.Rng.Chance(world.WriteRate):
+            case Processes.Primary when !IsHung && Stall is not (StallFault.PortBlocked or StallFault.WalStuck or StallFault.ForksFail)
+                && world.Rng.Chance(world.WriteRate):
                 Append(null);
                 break;
             case Processes.Standby when !IsHung:

@@ -34,7 +34,7 @@ internal sealed class PortMonitor(World world, SimNode node)
             PortAnswer answer = first == PortAnswer.Silent ? AnswerOf(world.NodeOf(now.Leader)!) : first;
             if (answer != Latest.Answer) node.Wake();
             Latest = new(now.Epoch, answer);
-            Later(answer == PortAnswer.Answered ? now.IntervalMs : 500, Probe);
+            Later(answer is PortAnswer.Answered or PortAnswer.Failed ? now.IntervalMs : 500, Probe);
         });
     }
 
@@ -44,6 +44,7 @@ internal sealed class PortMonitor(World world, SimNode node)
         // The kernel accepts the connection of a standby, which asks no more than that.
         : leader != node ? PortAnswer.Answered
         : leader.Pg.IsHung || leader.Pg.Stall == StallFault.PostmasterStopped ? PortAnswer.Silent
+        : leader.Pg.Stall == StallFault.ForksFail ? PortAnswer.Failed
         // An overloaded server answers now and then.
         : leader.Pg.Stall == StallFault.Overload && world.Now % 8000 > 2500 ? PortAnswer.Silent
         : PortAnswer.Answered;
