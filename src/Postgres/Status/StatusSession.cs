@@ -183,8 +183,8 @@ internal sealed class StatusSession : IAsyncDisposable
             FROM pg_catalog.pg_ident_file_mappings i WHERE i.error IS NOT NULL
             UNION ALL
             """ : "")}
-        SELECT pg_catalog.concat_ws(' ', f.name || ' = ' || pg_catalog.quote_literal(f.setting), 'in ' || f.sourcefile, 'line ' || f.sourceline::text)
-          || ': ' || f.error, f.seqno
+        SELECT pg_catalog.concat_ws(' ', coalesce(f.name || ' = ' || pg_catalog.quote_literal(f.setting), 'the text'),
+          'in ' || f.sourcefile, 'line ' || f.sourceline::text) || ': ' || f.error, f.seqno
         FROM pg_catalog.pg_file_settings f
         WHERE f.error IS NOT NULL AND f.error NOT LIKE '%cannot be changed without restarting the server'
           AND (SELECT s.pending_restart FROM pg_catalog.pg_settings s WHERE pg_catalog.lower(s.name) = pg_catalog.lower(f.name)) IS NOT TRUE
