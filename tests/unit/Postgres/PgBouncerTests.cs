@@ -24,11 +24,11 @@ public sealed class PgBouncerTests : IDisposable
     private PostgresAddress Address => new("127.0.0.1", ((IPEndPoint)listener.LocalEndpoint).Port);
 
     /// <summary>A PgBouncer whose psql is a script.</summary>
-    private PgBouncer With(string script)
+    private PgBouncer With(string script, PostgresAddress? address = null)
     {
         string psql = Path.Combine(directory, "psql");
         TestPrograms.Write(psql, $"#!/bin/sh\n{script}\n");
-        return new(Address, new() { Username = "patroni", Password = "secret" }, psql);
+        return new(address ?? Address, new() { Username = "patroni", Password = "secret" }, psql);
     }
 
     [Fact]
@@ -83,8 +83,10 @@ public sealed class PgBouncerTests : IDisposable
     {
         Assert.Equal(PgBouncerOutcome.Done, (await With("exit 1").ResumeAsync([], default)).Outcome);
         Assert.Equal(PgBouncerOutcome.LockedOut, (await With("exit 2").ResumeAsync([], default)).Outcome);
-        PgBouncer gone = With("exit 0");
-        listener.Stop();
+        // A port that was closed could be reused by another test, or still be open in a process that is being forked.
+        using var closed = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        closed.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        PgBouncer gone = With("exit 0", new("127.0.0.1", ((IPEndPoint)closed.LocalEndPoint!).Port));
         Assert.Equal(PgBouncerOutcome.Absent, (await gone.ResumeAsync([], default)).Outcome);
     }
 
