@@ -63,7 +63,8 @@ internal static class ElectionTimeouts
 
     /// <summary>Only the synchronous set can win. In strict mode the other members matter as well, for <see cref="CatchUpRules"/>.</summary>
     private static bool IsDecided(ClusterState state, Vacancy vacancy) =>
-        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: false } && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
+        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: false }
+        && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
 
     private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);
 }
