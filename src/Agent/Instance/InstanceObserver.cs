@@ -245,10 +245,11 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private Observation NotAnswering(long actionNumber, long began, Postmaster postmaster, StatusResult result)
     {
         long now = BootClock.NowMs;
-        if (result is StatusResult.Unresponsive)
+        if (result is StatusResult.Unresponsive unresponsive)
         {
             if (unresponsiveSinceMs == 0) unresponsiveSinceMs = now;
-            return new(actionNumber, began, directory.Data!, new ServerUnresponsive(unresponsiveSinceMs), null, directory.Control, null);
+            var view = new ServerUnresponsive(unresponsiveSinceMs) { LockedBy = unresponsive.LockedBy };
+            return new(actionNumber, began, directory.Data!, view, null, directory.Control, null);
         }
         // The time of another postmaster, one that was shutting down, does not count.
         if (startingSinceMs == 0 || startingPostmaster != postmaster) startingSinceMs = now;

@@ -148,7 +148,11 @@ public abstract record StatusResult
     /// <summary>It refused us although it runs: authentication, too many clients, missing database.</summary>
     public sealed record Rejected(string SqlState, string Reason) : StatusResult;
     /// <summary>No answer within the limit: hung, stopped or overloaded.</summary>
-    public sealed record Unresponsive(TimeSpan After) : StatusResult;
+    public sealed record Unresponsive(TimeSpan After) : StatusResult
+    {
+        /// <inheritdoc cref="StateMachine.Decisions.ServerUnresponsive.LockedBy"/>
+        public int? LockedBy { get; init; }
+    }
 }
 
 /// <summary>Why a server accepts no connections.</summary>

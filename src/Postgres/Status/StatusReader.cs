@@ -81,6 +81,13 @@ public sealed class StatusReader : IAsyncDisposable
                 await KeepAsync(session, cancellation);
                 return new StatusResult.Answered(status, Stopwatch.GetElapsedTime(begin));
             }
+            // The session is kept, because the lock may block a new login too.
+            catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable && session is not null)
+            {
+                int? holder = await session.LockHolderAsync(cancellation);
+                await KeepAsync(session, cancellation);
+                return new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)) { LockedBy = holder };
+            }
             // Whatever it is: a certificate that cannot be read and the like come as exceptions of their own.
             catch (Exception e)
             {
@@ -105,7 +112,8 @@ public sealed class StatusReader : IAsyncDisposable
     {
         PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow or PostgresErrorCodes.AdminShutdown or PostgresErrorCodes.CrashShutdown } p =>
             new StatusResult.NotAccepting(PhaseOf(p), p.MessageText),
-        PostgresException { SqlState: PostgresErrorCodes.QueryCanceled } => new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),
+        PostgresException { SqlState: PostgresErrorCodes.QueryCanceled or PostgresErrorCodes.LockNotAvailable } =>
+            new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),
         PostgresException p => new StatusResult.Rejected(p.SqlState, p.MessageText),
         OperationCanceledException or TimeoutException => new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),
         NpgsqlException { InnerException: TimeoutException } => new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)),

@@ -8,7 +8,7 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
 
-/// <summary>An open connection with the prepared status queries; five statements, one round trip.</summary>
+/// <summary>An open connection with the prepared status queries; six statements, one round trip.</summary>
 internal sealed class StatusSession : IAsyncDisposable
 {
     private readonly NpgsqlConnection connection;
@@ -39,8 +39,9 @@ internal sealed class StatusSession : IAsyncDisposable
         {
             NpgsqlBatch batch = new(connection);
             int major = connection.PostgreSqlVersion.Major;
-            foreach (string sql in new[] { Main(major), Replication, Slots(major), Settings(settings), ActivityQuery.Of(major) })
+            foreach (string sql in new[] { Main(major), Replication, Slots(major), Settings(settings), ActivityQuery.Of(major), CatalogLocks.Probe })
                 batch.BatchCommands.Add(new(sql));
+            await CatalogLocks.LimitWaitsAsync(connection, cancellation);
             await batch.PrepareAsync(cancellation);
             return new(connection, batch, settings, login);
         }
@@ -98,6 +99,9 @@ internal sealed class StatusSession : IAsyncDisposable
                 : [],
         };
     }
+
+    /// <inheritdoc cref="CatalogLocks.HolderAsync"/>
+    internal Task<int?> LockHolderAsync(CancellationToken cancellation) => CatalogLocks.HolderAsync(connection, cancellation);
 
     /// <summary>The one column, of bytes, of a question about the server's files, which it parses for that.</summary>
     private async Task<ImmutableArray<string>> ReadTextsAsync(string sql, CancellationToken cancellation)

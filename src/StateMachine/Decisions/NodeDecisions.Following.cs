@@ -57,7 +57,7 @@ public static partial class NodeDecisions
             _ when RunsAsPrimary(view.Server) => Decision.Do(NodeRule.FenceNoLease, "killing PostgreSQL (automatic fencing): it runs as a primary, but this member holds no lease", new Fence()),
             ServerRefusing refusing => FollowUnasked(view, led, refusing),
             ServerStarting starting when view.Data is PresentData { IsStandby: true } data && WhenStuck(view, led, starting, data) is { } decision => decision,
-            ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
+            ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, Hung(view, "restart this member")),
             _ => AwaitStart(view),
         };
     }

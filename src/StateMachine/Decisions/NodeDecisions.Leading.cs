@@ -195,7 +195,7 @@ public static partial class NodeDecisions
             case ServerUnresponsive when IsHung(view) || view is { Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
                 return SwitchAway(view, led)
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
-                        $"{HungReason}; this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over");
+                        Hung(view, "this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over"));
             default:
                 return FailOverFromStart(view) ?? Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
@@ -274,6 +274,10 @@ public static partial class NodeDecisions
     }
 
     private const string HungReason = "PostgreSQL is running but does not respond";
+
+    private static string Hung(NodeView view, string advice) => view.Server is ServerUnresponsive { LockedBy: not null }
+        ? $"{HungReason}, because a shared catalog is locked; end the transaction that holds the lock on the primary"
+        : $"{HungReason}; {advice}";
 
     /// <summary>Whether it has not answered for a whole ttl: a busy machine, or a checkpoint, makes it silent for moments.</summary>
     private static bool IsHung(NodeView view) => view.Server is ServerUnresponsive { SinceMs: var since } && view.NowMs - since > view.State.Settings.TtlMs;

@@ -95,7 +95,7 @@ public static partial class NodeDecisions
                 GiveUpStart(view, refusing.Reason),
             _ when led is not null && (IsHung(view) || view.Server is ServerRefusing) && SwitchAway(view, led) is { } away => away,
             ServerUnresponsive when IsHung(view) =>
-                Decision.Wait(NodeRule.LeaderUnresponsive, $"{HungReason}; this member stays standby leader as long as its lease is renewed. Restart this member or switch over"),
+                Decision.Wait(NodeRule.LeaderUnresponsive, Hung(view, "this member stays standby leader as long as its lease is renewed. Restart this member or switch over")),
             ServerRefusing refusing => Decision.Wait(NodeRule.LeaderRefused, refusing.Reason),
             _ => Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start"),
         };
@@ -240,7 +240,7 @@ public static partial class NodeDecisions
                     && !view.State.Settings.Pause && !TooSoon(view, ActionKind.Stop) =>
                 Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
-            ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, $"{HungReason}; restart this member"),
+            ServerUnresponsive when IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, Hung(view, "restart this member")),
             _ => AwaitStart(view),
         };
     }

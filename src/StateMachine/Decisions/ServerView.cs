@@ -33,7 +33,11 @@ public sealed record ServerStarting(long SinceMs) : ServerView
 
 /// <summary>It lives and does not answer in time.</summary>
 /// <param name="SinceMs">Since when, CLOCK_BOOTTIME milliseconds.</param>
-public sealed record ServerUnresponsive(long SinceMs) : ServerView;
+public sealed record ServerUnresponsive(long SinceMs) : ServerView
+{
+    /// <summary>The process that locks a shared catalog that every login reads; 0 for a prepared transaction, null without such a lock.</summary>
+    public int? LockedBy { get; init; }
+}
 
 /// <summary>
 /// The server runs, and its agent cannot ask it anything: the login is refused (pg_hba.conf, a password, a certificate, no connection left), or nothing gets

@@ -70,7 +70,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Replay = known.Replay.Observe(self, world.State, world.Data, server, seen.LookedMs, world.Remote),
             Reverted = missing is { } lacked && world.State.Lease is { } own && own.Holder == self ? (own.Epoch, lacked) : null,
             Continuity = known.Continuity.Observe(world),
-            Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs),
+            Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs, known.Sync.IsFailing(world.NowMs)),
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             UnrenewedSinceMs = NodeDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
             CandidateLag = NodeDecisions.ObserveCandidateLag(known.CandidateLag, world),

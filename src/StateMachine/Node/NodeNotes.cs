@@ -7,7 +7,7 @@ namespace Patroni.Raft.StateMachine.Node;
 /// <summary>The problems that follow from a node's decision. The id of a rule of kind Trouble is the code of its problem.</summary>
 internal static class NodeNotes
 {
-    private const long LongStartMs = 10_000, NextAttemptMs = 5_000;
+    private const long LongStartMs = 10_000;
 
     /// <summary>The problems after a decision. An action that runs keeps the earlier ones, because it is usually the attempt to fix them.</summary>
     public static ProblemList Of(Decision decision, NodeView view, ProblemList before)
@@ -24,10 +24,9 @@ internal static class NodeNotes
         return found.IsEmpty && view.IsBusy ? before : found;
     }
 
-    /// <summary>A failure stays in memory until the next success, so it counts only while the agent still retries.</summary>
     private static MemberProblem? FailedNames(NodeView view) =>
-        view is { Server: PrimaryServer, Sync: { Failure.Length: > 0 } sync } && (sync.Ordered is not null || view.NowMs - sync.EndedMs < NextAttemptMs)
-            ? new(ProblemCodes.SynchronousNames, $"commits may be blocked, because the synchronous standbys cannot be changed: {sync.Failure}")
+        view.Server is PrimaryServer && view.Sync.IsFailing(view.NowMs)
+            ? new(ProblemCodes.SynchronousNames, $"commits may be blocked, because the synchronous standbys cannot be changed: {view.Sync.Failure}")
             : null;
 
     private static MemberProblem? LongStart(NodeView view) =>

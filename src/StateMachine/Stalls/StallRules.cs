@@ -113,6 +113,8 @@ public static class StallRules
         StallCause.Unreachable => $"no standby can connect to PostgreSQL on {view.Self}",
         StallCause.FailingLogins => $"new connections to PostgreSQL on {view.Self} fail, because it cannot fork or read its catalogs",
         StallCause.SenderStuck => $"commits on {view.Self} are waiting for a WAL sender that sends nothing",
+        StallCause.CatalogLocked => $"logins on {view.Self} are waiting for a lock on a shared catalog",
+        StallCause.SyncNotApplied => $"commits on {view.Self} are waiting for a synchronous standby that cannot be replaced",
         _ => $"PostgreSQL on {view.Self} crashed at least {Crashes} times within {StallTracker.CrashWindowMs / 1000} s",
     };
 
@@ -127,6 +129,7 @@ public static class StallRules
         if (ReportedCause(view) != stall.Cause)
             return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {CrashLimit(view)} crashes: look for the statement in its log";
         if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
+        if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; {Remedy(view)}";
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
         string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
         if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
@@ -139,6 +142,17 @@ public static class StallRules
         return $"{Describe(view)}; {next}";
     }
 
+    /// <summary>
+    /// No failover ends these stalls safely. Open sessions still commit beside a catalog lock, and only the lost synchronous standby is
+    /// known to have every commit.
+    /// </summary>
+    private static string Remedy(NodeView view) => view.Server switch
+    {
+        ServerUnresponsive { LockedBy: 0 } => "commit or roll back the prepared transaction that holds the lock, from an open session",
+        ServerUnresponsive { LockedBy: { } pid } => $"end the transaction of process {pid}, for example with 'kill {pid}' on {view.Self}",
+        _ => $"start that standby, or fix the cause that {ProblemCodes.SynchronousNames} names",
+    };
+
     /// <summary>Why the operator has to act, or null.</summary>
     internal static string? WhyNothingIsDone(NodeView view) =>
         view.State.Settings.Pause ? "the cluster is paused" : view.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
@@ -146,6 +160,7 @@ public static class StallRules
     private static string? WhyItStays(NodeView view)
     {
         if (WhyNothingIsDone(view) is { } idle) return idle;
+        if (StallTracker.NeedsOperator(view.Stall.Cause)) return "a failover would be unsafe";
         if (view.State.Leadership is not Led led || !HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
         if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return NoCandidate;
         Lsn needed = view.Stall.Cause == StallCause.Unreachable ? view.Stall.CommitLsn : default;

@@ -26,6 +26,10 @@ public enum StallCause
     SenderStuck,
     /// <summary>Every new connection ends in an error, because the postmaster cannot fork or a shared catalog is damaged.</summary>
     FailingLogins,
+    /// <summary>A transaction locks a shared catalog that every login reads.</summary>
+    CatalogLocked,
+    /// <summary>Commits wait for a standby, and PostgreSQL does not apply the new synchronous_standby_names.</summary>
+    SyncNotApplied,
 }
 
 /// <summary>What the leader has seen of its own PostgreSQL's service, and for how long. <see cref="StallRules"/> says what follows from it.</summary>
@@ -78,7 +82,8 @@ public sealed record StallTracker
     /// <param name="probe">The latest probe of the leader's port.</param>
     /// <param name="lookedMs">When the look at PostgreSQL began.</param>
     /// <param name="renewedMs">When this node applied the last renewal of the lease.</param>
-    internal StallTracker Observe(NodeView world, PortProbe probe, long lookedMs, long renewedMs)
+    /// <param name="namesFail">Whether the attempts to change synchronous_standby_names fail.</param>
+    internal StallTracker Observe(NodeView world, PortProbe probe, long lookedMs, long renewedMs, bool namesFail = false)
     {
         if (StallRules.Target(world.State) is not { } target || target.Leader != world.Self) return None;
         // A stop or a restart that the agent ordered has limits of its own, and is no crash.
@@ -110,10 +115,13 @@ public sealed record StallTracker
             // A postmaster that is too busy to answer its own host says nothing about the network.
             _ when isUnreachable && !probe.IsBusy => StallCause.Unreachable,
             _ when known.IsSenderStuck => StallCause.SenderStuck,
+            ServerUnresponsive { LockedBy: not null } => StallCause.CatalogLocked,
+            // The cause stays when the load balancer has taken the waiting clients away.
+            _ when namesFail && (known.IsCommitStuck || known.Cause == StallCause.SyncNotApplied) => StallCause.SyncNotApplied,
             _ => StallCause.None,
         };
         if (cause == StallCause.None && known.Cause == StallCause.None) return known;
-        bool goesOn = cause != StallCause.None && known.Cause != StallCause.None;
+        bool goesOn = cause != StallCause.None && known.Cause != StallCause.None && NeedsOperator(cause) == NeedsOperator(known.Cause);
         return known with
         {
             Cause = cause,
@@ -121,6 +129,9 @@ public sealed record StallTracker
             SeenMs = world.NowMs,
         };
     }
+
+    /// <summary>Whether a cause only fails the health checks. Its duration must not count towards a failover for another cause.</summary>
+    internal static bool NeedsOperator(StallCause cause) => cause is StallCause.CatalogLocked or StallCause.SyncNotApplied;
 
     /// <summary>In a fast crash loop the agent's query rarely succeeds, so the shared memory decides where it is known.</summary>
     private StallTracker CountCrashes(NodeView world, long lookedMs)

@@ -49,6 +49,11 @@ public sealed record SyncMemory
     public long EndedMs { get; init; }
     /// <summary>Why the last change failed; empty when it did not.</summary>
     public string Failure { get; init; } = "";
+
+    /// <summary>A failure stays in memory until the next success, so it counts only while the agent still retries.</summary>
+    internal bool IsFailing(long nowMs) => Failure.Length > 0 && (Ordered is not null || nowMs - EndedMs < NextAttemptMs);
+
+    private const long NextAttemptMs = 5_000;
     /// <summary>The newest version of the set that a proposal of this life named: it may be accepted as long as the version stays.</summary>
     public long? ProposedAt { get; init; }
     /// <summary>The set that an election left, and under which leadership, when its winner proposed to be alone in it; null when it did not.</summary>

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
@@ -69,15 +70,40 @@ public sealed class BrokenServerTests
     });
 
     [Fact]
-    public Task Syntax_error_that_blocks_commits_is_named() => RunAsync(async (cluster, primary, standby) =>
+    public Task Syntax_error_that_blocks_commits_is_named_and_fails_health_checks() => RunAsync(async (cluster, primary, standby) =>
     {
         string file = Path.Combine(primary.DataDirectory, "postgresql.auto.conf"), correct = await File.ReadAllTextAsync(file);
         await File.AppendAllTextAsync(file, "work_mem = = 1\n");
         standby.Crash();
         await ListShowsAsync(cluster, $"PostgreSQL ignores reloads until you correct {file} line");
+        await using var client = new NpgsqlConnection(primary.ConnectionString());
+        await client.OpenAsync();
+        await using var insert = new NpgsqlCommand("CREATE TABLE waiting ()", client) { CommandTimeout = 0 };
+        Task<int> commit = insert.ExecuteNonQueryAsync();
+        await Wait.UntilAsync("/primary to fail", async () => !await primary.PassesAsync("/primary"));
 
         await File.WriteAllTextAsync(file, correct);
         await CommitsAsync(primary);
+        await commit;
+        await Wait.UntilAsync("/primary to pass", () => primary.PassesAsync("/primary"));
+    });
+
+    [Theory]
+    [InlineData("pg_authid")]
+    [InlineData("pg_db_role_setting")]
+    public Task Catalog_lock_that_blocks_logins_is_named_and_causes_no_failover(string catalog) => RunAsync(async (cluster, primary, _) =>
+    {
+        string epoch = await cluster.EpochAsync();
+        await using (var holder = new NpgsqlConnection(primary.ConnectionString()))
+        {
+            await holder.OpenAsync();
+            await using var take = new NpgsqlCommand($"BEGIN; LOCK {catalog}", holder);
+            await take.ExecuteNonQueryAsync();
+            await ListShowsAsync(cluster, $"kill {holder.ProcessID}");
+            await Wait.UntilAsync("/primary to fail", async () => !await primary.PassesAsync("/primary"));
+        }
+        await Wait.UntilAsync("/primary to pass", () => primary.PassesAsync("/primary"));
+        Assert.Equal(epoch, await cluster.EpochAsync());
     });
 
     private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario) => TestCluster.RunAsync(TwoCopies, async cluster =>

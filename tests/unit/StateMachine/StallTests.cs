@@ -103,6 +103,16 @@ public sealed class StallTests
     }
 
     [Fact]
+    public void Catalog_lock_fails_health_checks_and_does_not_count_towards_a_failover()
+    {
+        NodeView view = Run(60, static _ => new ServerUnresponsive(0) { LockedBy = 4711 });
+        Assert.Equal((true, false), (StallRules.IsDown(view), StallRules.FailsOver(view)));
+        Assert.Contains("4711", StallRules.Note(view), StringComparison.Ordinal);
+
+        Assert.False(StallRules.FailsOver(Run(2, static _ => Primary(), PortAnswer.Silent)));
+    }
+
+    [Fact]
     public void Shutdown_is_made_fast_and_then_fenced_if_that_hangs_too()
     {
         NodeView view = Run(16, static _ => Primary() with { IsShuttingDown = true });
