@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
@@ -27,6 +28,26 @@ public sealed class BlockedPortTests
             cluster.Network.Heal();
             await cluster.WholeAsync();
         }
+        Assert.Empty(Checker.Judge(await workload.EndAsync()).Anomalies);
+    });
+
+    /// <summary>The long lease keeps the automatic failover from coming first.</summary>
+    [Fact]
+    public Task Operator_can_fail_over_from_a_primary_that_nobody_reaches() => RunAsync(new() { Ttl = 300, SynchronousMode = "on" }, async cluster =>
+    {
+        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        ChaosNode old = await cluster.PrimaryAsync();
+        ChaosNode candidate = await Wait.ForAsync("a synchronous standby", async () =>
+            (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).FirstOrDefault());
+        cluster.Network.BlockPort(old.Number, PostgresPort, rejects: true);
+        await Wait.UntilAsync("the candidate to lose its stream", async () =>
+            (await candidate.GetAsync("/patroni")).Json is { } status && (string?)status["replication_state"] != "streaming");
+
+        await Wait.UntilAsync("the failover to be accepted", async () => await candidate.IsPrimaryAsync()
+            || (await Rest.SendAsync(HttpMethod.Post, old.ApiUrl + "/failover", new JsonObject { ["candidate"] = candidate.Name })).Status == 200);
+        await workload.MoreAsync(20);
+        cluster.Network.Heal();
+        await cluster.WholeAsync();
         Assert.Empty(Checker.Judge(await workload.EndAsync()).Anomalies);
     });
 

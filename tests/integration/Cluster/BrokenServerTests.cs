@@ -76,10 +76,7 @@ public sealed class BrokenServerTests
         await File.AppendAllTextAsync(file, "work_mem = = 1\n");
         standby.Crash();
         await ListShowsAsync(cluster, $"PostgreSQL ignores reloads until you correct {file} line");
-        await using var client = new NpgsqlConnection(primary.ConnectionString());
-        await client.OpenAsync();
-        await using var insert = new NpgsqlCommand("CREATE TABLE waiting ()", client) { CommandTimeout = 0 };
-        Task<int> commit = insert.ExecuteNonQueryAsync();
+        Task commit = primary.SqlAsync("CREATE TABLE waiting ()");
         await Wait.UntilAsync("/primary to fail", async () => !await primary.PassesAsync("/primary"));
 
         await File.WriteAllTextAsync(file, correct);

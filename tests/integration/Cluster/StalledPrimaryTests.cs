@@ -44,7 +44,16 @@ public sealed class StalledPrimaryTests(SharedCluster shared) : IClassFixture<Sh
                   AND EXISTS (SELECT FROM pg_stat_activity WHERE wait_event_type = 'LWLock' AND lower(wait_event) = 'walwrite' AND pid <> {backend})
                 """);
         });
-        await IsReplacedAsync(cluster, old, writer, "Stalled");
+        try
+        {
+            await IsReplacedAsync(cluster, old, writer, "Stalled");
+        }
+        catch
+        {
+            // Closing the session would wait for the stopped backend for ever.
+            ProcessControl.Signal(backend, ProcessControl.SigKill);
+            throw;
+        }
         await Assert.ThrowsAnyAsync<NpgsqlException>(() => running);
     });
 
