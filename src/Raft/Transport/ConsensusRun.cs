@@ -53,6 +53,8 @@ internal sealed record ConsensusSetup(
 /// <summary>The library's consensus over one transport, from its start until this node stops or changes to another transport.</summary>
 internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log, bool votesOnly) : IAsyncDisposable
 {
+    private const int OpeningRounds = 4;
+
     /// <summary>Maybe the leader changed; look.</summary>
     public event Action? LeaderChanged;
 
@@ -83,8 +85,28 @@ internal abstract class ConsensusRun(IStandbyModeSupport cluster, DurableLog log
 
     public async Task StartAsync(CancellationToken cancellation)
     {
-        cluster.LeaderChanged += (_, _) => LeaderChanged?.Invoke();
+        cluster.LeaderChanged += (sender, leader) =>
+        {
+            LeaderChanged?.Invoke();
+            if (leader is { IsRemote: false }) _ = Task.Run(CommitTermAsync, CancellationToken.None);
+        };
         await StartCoreAsync(cancellation);
+    }
+
+    /// <summary>
+    /// The first round of a new leader carries no entry, and the library takes proposals only after an entry of the new term
+    /// is committed. Without these rounds, the group would wait for the next heartbeat (finding 20 of docs/raft-log.md).
+    /// </summary>
+    private async Task CommitTermAsync()
+    {
+        try
+        {
+            for (int round = 0; round < OpeningRounds && !IsLeading; round++) await cluster.ForceReplicationAsync();
+        }
+        catch (Exception error) when (RaftNode.IsProposalFailure(error))
+        {
+            // The leadership has already ended.
+        }
     }
 
     /// <summary>Afterwards nothing of this run reaches the log any more, whatever is still on its way through the library.</summary>
