@@ -8,6 +8,9 @@ namespace Patroni.Raft.StateMachine.Decisions;
 
 public static partial class NodeDecisions
 {
+    /// <summary>How long a former primary that is not meant to win stays stopped. An election usually ends sooner.</summary>
+    internal const long YieldMs = 400;
+
     private static Decision WhenVacant(NodeView view, Vacancy vacancy)
     {
         // Who may not lead and stands all the same says what it has, and cannot win.
@@ -18,6 +21,9 @@ public static partial class NodeDecisions
             if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
                 return Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
                     new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member's WAL changed after it became a candidate")));
+            // The candidate of a switchover did not disconnect, and another member may win now.
+            if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !FailedHere(view, ActionKind.Follow))
+                return DetachForElection();
             bool isStandby = view.Server is StandbyServer { LowLimits: "" } || EndWithoutSql(view)?.Lsn == stand.EndOfWal;
             return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
                 && !view.Disks.IsTroubled && mayLead == couldLead
@@ -51,6 +57,8 @@ public static partial class NodeDecisions
                 return DeclineOnce(view, vacancy, refusing.Reason);
             case ServerStopped when TooSoonHere(view, ActionKind.StartStandby):
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
+            case ServerStopped when Yields(view, vacancy):
+                return Decision.Wait(NodeRule.ElectionYield, "waiting for the leader election before starting PostgreSQL as a standby");
             case ServerStopped:
                 return Decision.Do(NodeRule.ElectionRecover, "starting PostgreSQL as a standby to find its last WAL position for the leader election",
                     new RunAction(new StartStandbyAction(null)));
@@ -66,11 +74,10 @@ public static partial class NodeDecisions
                     ? Decision.Wait(NodeRule.PledgeDetachFailed,
                         $"not a candidate yet: the previous leader's lease may still be valid, and disconnecting from {upstream} failed: {WhyLater(view, ActionKind.Follow)}")
                     : Detach(NodeRule.ElectionDetach, $"disconnecting replication from {upstream} before the leader election, because the previous leader's lease may still be valid");
-            case StandbyServer { Upstream: not null } when !FailedHere(view, ActionKind.Follow):
-                // The winner, or a former winner that comes back, may be promoted under the timeline number that the next one takes too.
-                return Detach(NodeRule.ElectionDetach,
-                    "disconnecting replication before the leader election, to avoid receiving WAL from an unrecorded promotion");
-            case StandbyServer when view.SeenBeforeVacancy:
+            case StandbyServer { Upstream: not null } attached when !FailedHere(view, ActionKind.Follow)
+                && !(IsSoleCandidate(view, vacancy) && (view.SeenBeforeVacancy || attached.EndOfWal > vacancy.RequiredLsn)):
+                return DetachForElection();
+            case StandbyServer seen when view.SeenBeforeVacancy && !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)):
                 return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
             case StandbyServer server when EndToStandWith(view.State, server) is { IsValid: true } end:
                 var data = (PresentData)view.Data;
@@ -86,6 +93,28 @@ public static partial class NodeDecisions
                 return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
         }
     }
+
+    /// <summary>The winner, or a former winner that comes back, may be promoted under the timeline number that the next one takes too.</summary>
+    private static Decision DetachForElection() =>
+        Detach(NodeRule.ElectionDetach, "disconnecting replication before the leader election, to avoid receiving WAL from an unrecorded promotion");
+
+    /// <summary>
+    /// Whether only this member can win, after a clean shutdown of the primary. No WAL follows the shutdown checkpoint until this
+    /// member is promoted, so the member need not disconnect once it has that checkpoint.
+    /// </summary>
+    private static bool IsSoleCandidate(NodeView view, Vacancy vacancy) =>
+        vacancy is { Reason: VacancyReason.Switchover, RequiredLsn.IsValid: true, Former: null } && vacancy.Candidate == view.Self
+        && !view.State.IsStandbyCluster;
+
+    private static bool HasReplayedShutdown(NodeView view, Vacancy vacancy, StandbyServer server) =>
+        server.Timeline == view.State.LatestPromotion?.Timeline && server.ReplayLsn > vacancy.RequiredLsn && server.EndOfWal > vacancy.RequiredLsn;
+
+    /// <summary>A former primary that starts after the election can follow the winner at once, and takes no resources from the promotion.</summary>
+    private static bool Yields(NodeView view, Vacancy vacancy) =>
+        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.VacancyAtMs < YieldMs
+        && (vacancy.Candidate is { } candidate
+            ? vacancy.Reason == VacancyReason.Switchover && candidate != view.Self
+            : vacancy.Reason == VacancyReason.StartFailed);
 
     /// <summary>A member whose promotion failed stays out of elections for a while, so that slower candidates get their turn.</summary>
     private static string? WhyPromotionWaits(NodeView view) =>

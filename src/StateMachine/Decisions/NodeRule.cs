@@ -124,6 +124,7 @@ public sealed class NodeRule
     internal static readonly NodeRule ElectionRestoreFailed = new("election.restore-failed", RuleKind.Routine);
     internal static readonly NodeRule ElectionStand = new("election.stand", RuleKind.Routine);
     internal static readonly NodeRule ElectionWithdraw = new("election.withdraw", RuleKind.Routine);
+    internal static readonly NodeRule ElectionYield = new("election.yield", RuleKind.Routine);
     internal static readonly NodeRule FenceNoLease = new("fence.no-lease", RuleKind.Routine);
     internal static readonly NodeRule FenceRemnants = new("fence.remnants", RuleKind.Routine);
     internal static readonly NodeRule FollowClone = new("follow.clone", RuleKind.Routine);

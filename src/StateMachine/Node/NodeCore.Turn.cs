@@ -191,6 +191,7 @@ public sealed partial class NodeCore
         if (view.Promise is { } promise) At(promise.UntilMs);
         if (FailsafeRules.RoundDueMs(view, next.Failsafe) is var round && round > now) At(round);
         if (seen.DataProbe.IsLate(now) || seen.RaftProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
+        if (state.Vacancy?.FormerHolder == self && view.VacancyAtMs + NodeDecisions.YieldMs is var starts && starts > now) At(starts);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.

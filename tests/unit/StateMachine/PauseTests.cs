@@ -117,7 +117,7 @@ public sealed class PauseTests
     {
         TestCluster cluster = Paused();
         cluster.Release(VacancyReason.Switchover, 900, "b");
-        Assert.Equal("election.detach", NodeDecisions.Decide(View(cluster, B, Following)).Rule);
+        Assert.Equal("election.stand", NodeDecisions.Decide(View(cluster, B, Following)).Rule);
         Assert.Equal("pause.no-election", NodeDecisions.Decide(View(cluster, new("c"), Following)).Rule);
     }
 

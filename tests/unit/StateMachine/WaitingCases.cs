@@ -36,6 +36,8 @@ internal static class WaitingCases
         ["election.recovering"] = (10, "election.decline", Voter(Starting)),
         ["election.restore-failed"] = (2, "election.restore",
             Voter(Stopped, AllDecline).Failed(ActionKind.Clone) with { Data = new NoData(), Traits = new() { RestoresWithoutLeader = true } }),
+        ["election.yield"] = (1, "election.recover",
+            View(A, Stopped, [static cluster => cluster.Release(VacancyReason.Switchover, 900, "b")]) with { Data = Written }),
         ["failsafe.promised"] = (10, "election.stand", Voter(Detached) with { Promise = new(A, new(1, 1), Now + 10_000) }),
         ["follow.clone-failed"] = (2, "follow.clone", Follower(Stopped).Failed(ActionKind.Clone) with { Data = new NoData() }),
         ["follow.low-limits"] =

@@ -1,0 +1,39 @@
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>The candidate of a switchover skips the steps that the shutdown checkpoint makes unnecessary.</summary>
+public sealed class SoleCandidateTests
+{
+    private const ulong Checkpoint = 2000;
+    private readonly TestCluster cluster = TestCluster.LedWith("{}", "a", "b", "c").Upgraded();
+
+    public SoleCandidateTests() => cluster.Release(VacancyReason.Switchover, Checkpoint, "b");
+
+    [Theory]
+    [InlineData("b", 2100UL, 2100UL, true, "election.stand")]
+    [InlineData("b", 2100UL, 1900UL, true, "election.look-again")]
+    [InlineData("b", 1900UL, 1900UL, true, "election.look-again")]
+    [InlineData("b", 2100UL, 1900UL, false, "election.stand")]
+    [InlineData("b", Checkpoint, 1900UL, false, "election.detach")]
+    [InlineData("c", 2100UL, 2100UL, false, "election.detach")]
+    public void Only_the_candidate_with_the_checkpoint_stays_connected(string name, ulong received, ulong replayed, bool isOld, string rule) =>
+        Assert.Equal(rule, Decide(name, received, replayed, isOld));
+
+    [Fact]
+    public void Candidate_that_was_refused_disconnects()
+    {
+        cluster.Accept(cluster.Stand("b", 1900));
+        Assert.Null(cluster.State.Vacancy!.Candidate);
+        Assert.Equal("election.detach", Decide("b", 1900, 1900, isOld: false));
+    }
+
+    private string Decide(string name, ulong received, ulong replayed, bool isOld)
+    {
+        var server = new StandbyServer(new(1), new(received), new(replayed), new NodeName("a"), false, []);
+        return NodeDecisions.Decide(TestCluster.Marked(cluster.View(new(name), server)) with { SeenBeforeVacancy = isOld }).Rule.Id;
+    }
+}
