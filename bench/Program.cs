@@ -11,7 +11,8 @@ const string Usage = """
                                   default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults, probes and load run only when named, and print their own tables (docs/benchmarks.md)
+                                  faults, probes, load and non-voters run only when named, and print their own tables (docs/benchmarks.md)
+      --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5)
@@ -77,7 +78,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "non-voters"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -102,6 +103,11 @@ try
     if (only.Contains("probes"))
     {
         await ProbeCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token);
+    }
+
+    if (only.Contains("non-voters"))
+    {
+        await NonVoterCost.PrintAsync(workplace, Math.Max(1, Number("non-voters", 25)), options.IdleDuration, options.Repetitions, stop.Token);
     }
 
     if (only is ["load"])

@@ -201,6 +201,9 @@ tests:
       - {series: 'patroni_raft_peers{scope="a",name="n2"}', values: '3x60'}
       - {series: 'patroni_raft_has_leader{scope="a",name="n1"}', values: '1x60'}
       - {series: 'patroni_raft_has_leader{scope="a",name="n2"}', values: '1x60'}
+      - {series: 'patroni_raft_voter{scope="a",name="n2"}', values: '1x60'}
+      - {series: 'patroni_raft_has_leader{scope="a",name="n4"}', values: '1x60'}
+      - {series: 'patroni_raft_voter{scope="a",name="n4"}', values: '0x60'}
     alert_rule_test:
       - eval_time: 10m
         alertname: PatroniRaftOneMoreFailureStops

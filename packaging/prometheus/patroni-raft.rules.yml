@@ -46,7 +46,7 @@ groups:
           description: Clients may not reach the primary at this address. See `raft.vip` in `GET /patroni` on the primary for the cause.
 
       - alert: PatroniRaftOneMoreFailureStops
-        expr: count by (scope) (patroni_raft_has_leader == 1) < max by (scope) (patroni_raft_peers) and count by (scope) (patroni_raft_has_leader == 1) <= floor(max by (scope) (patroni_raft_peers) / 2) + 1
+        expr: count by (scope) (patroni_raft_has_leader == 1 unless patroni_raft_voter == 0) < max by (scope) (patroni_raft_peers) and count by (scope) (patroni_raft_has_leader == 1 unless patroni_raft_voter == 0) <= floor(max by (scope) (patroni_raft_peers) / 2) + 1
         for: 5m
         labels: {severity: warning}
         annotations:

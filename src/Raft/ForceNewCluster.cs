@@ -2,6 +2,7 @@ using System.Net;
 using DotNext.Net.Cluster;
 using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.Raft.Log;
+using Patroni.Raft.Raft.NonVoters;
 
 namespace Patroni.Raft.Raft;
 
@@ -58,6 +59,12 @@ public static class ForceNewCluster
         catch (LogDamagedException e)
         {
             throw new RaftStartException(RaftStartFailure.LogDamaged, e.Message, e);
+        }
+
+        // The mark may lie beyond the end of this log, and would then hide the new member list.
+        if (directory.Files.Exists(NonVoterMark.FileName))
+        {
+            NonVoterMark.Requested.Save(directory.Files);
         }
 
         (meta with { Identity = identity }).Write(directory.Files);

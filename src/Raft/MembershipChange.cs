@@ -32,6 +32,9 @@ public enum MembershipChangeStatus
 
     /// <summary>Not finished in time or leadership lost meanwhile: look at the members, then ask again.</summary>
     Unknown,
+
+    /// <summary>The new node is configured as a non-voter.</summary>
+    WantsNoVote,
 }
 
 /// <summary>The result of a membership operation.</summary>

@@ -9,6 +9,7 @@ namespace Patroni.Raft.Raft;
 public sealed partial class RaftNode
 {
     private static readonly TimeSpan MembershipTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan InvitationTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>Asks a node on its Raft port who it is.</summary>
     /// <exception cref="IOException">It does not answer, or not to us; the message is a sentence for the operator and names a setting that differs.</exception>
@@ -37,12 +38,10 @@ public sealed partial class RaftNode
 
         if (Members.Contains(address))
         {
-            return new MembershipChange(
-                MembershipChangeStatus.AlreadyMember, $"{RaftAddress.Format(address)} is already a member. If that node "
-                    + "lost its Raft directory, run `patroni-raft raft remove` for it first.");
+            return AlreadyVoter(address);
         }
 
-        if (await InviteAsync(address, cancellation) is { } refusal)
+        if (await InviteAsync(address, asVoter: true, cancellation) is { } refusal)
         {
             return refusal;
         }
@@ -216,12 +215,16 @@ public sealed partial class RaftNode
         LeaderEndPoint is { } leader ? $"This node is not the Raft leader. Send the request to {RaftAddress.Format(leader)}." :
             "There is no Raft leader. Check that a majority of the agents are running, then try again.");
 
-    /// <summary>Asks the new node who it is, and opens it for this group.</summary>
-    private async Task<MembershipChange?> InviteAsync(EndPoint address, CancellationToken cancellation)
+    private static MembershipChange AlreadyVoter(EndPoint address) => new(
+        MembershipChangeStatus.AlreadyMember, $"{RaftAddress.Format(address)} is already a member. If that node "
+            + "lost its Raft directory, run `patroni-raft raft remove` for it first.");
+
+    /// <summary>Asks the new node who it is, and opens a future voter for this group.</summary>
+    private async Task<MembershipChange?> InviteAsync(EndPoint address, bool asVoter, CancellationToken cancellation)
     {
         var name = RaftAddress.Format(address);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(TimeSpan.FromSeconds(5));
+        limit.CancelAfter(InvitationTimeout);
         try
         {
             var facts = await client.GetFactsAsync(address, limit.Token);
@@ -239,6 +242,16 @@ public sealed partial class RaftNode
                         + "node with an empty Raft directory and raft.join.");
             }
 
+            if (!asVoter)
+            {
+                return null;
+            }
+
+            if (facts.Metadata.ContainsKey(VoterKey))
+            {
+                return new MembershipChange(MembershipChangeStatus.WantsNoVote, $"{name} has raft.voter: false, so it cannot become a voter.");
+            }
+
             if (facts.WantedTransport != transport.Name)
             {
                 return new MembershipChange(
@@ -248,6 +261,13 @@ public sealed partial class RaftNode
             }
 
             await client.InviteAsync(address, limit.Token);
+            // A non-voter must start its consensus first.
+            while (options.NonVoters?.Contains(name) == true && facts is { Transport.Length: 0 } or { Log.IsBusy: true })
+            {
+                await Task.Delay(RetryDelay, limit.Token);
+                facts = await client.GetFactsAsync(address, limit.Token);
+            }
+
             return null;
         }
         catch (Exception e) when (e is IOException || (e is OperationCanceledException && !cancellation.IsCancellationRequested))

@@ -52,7 +52,7 @@ public sealed partial class RaftNode
         // Who still catches up with the log to be added is in nobody's configuration either.
         var hasBelonged = !options.Join;
         var collector = new RequestCollector(SelfEndPoint, client, new Requests(this));
-        while (!token.IsCancellationRequested && cluster is { } current)
+        while (!token.IsCancellationRequested && !wantsFeed && cluster is { } current)
         {
             var wasLed = leadership.Leader is not null;
             Look(current);
@@ -69,7 +69,12 @@ public sealed partial class RaftNode
             since = now;
             // After the first election that came to nothing: whoever is removed must send its readers away before a ttl is over.
             hasBelonged = hasBelonged || store!.Configuration.Members.Members.Contains(SelfEndPoint);
-            if (hasBelonged && leaderless > options.ElectionTimeoutUpper && removal.IsCompleted)
+            if (removal.IsCompleted && MayHaveNoVote())
+            {
+                await removal;
+                removal = CheckStandingAsync(token);
+            }
+            else if (mark is null && hasBelonged && leaderless > options.ElectionTimeoutUpper && removal.IsCompleted)
             {
                 leaderless = options.ElectionTimeoutUpper - RemovalCheckInterval;
                 await removal;
@@ -118,15 +123,17 @@ public sealed partial class RaftNode
         }
     }
 
-    private void Look(ConsensusRun current)
+    private void Look(ConsensusRun current) => Note(new(current.IsLeading, current.Leader, Term));
+
+    private void Note(LeadershipChange seen)
     {
-        var seen = new LeadershipChange(current.IsLeading, current.Leader, Term);
         var before = leadership;
         if (seen == before)
         {
             return;
         }
 
+        if (seen.IsLeader && !before.IsLeader) Volatile.Write(ref ledSinceMs, Environment.TickCount64);
         leadership = seen;
         if (seen.IsLeader != before.IsLeader || !Equals(seen.Leader, before.Leader))
         {
@@ -183,12 +190,17 @@ public sealed partial class RaftNode
             without.Add(group);
             if (!IsRemoved && without.Exists(one => without.Count(other => one.Facts.Members.Contains(other.Peer)) * 2 > one.Facts.Members.Length))
             {
-                IsRemoved = true;
-                LogRemoved(logger, RaftAddress.Format(SelfEndPoint), RaftAddress.Format(group.Facts.Leader!));
-                Interlocked.Exchange(ref leadershipMoved, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
-                LeadershipChanged?.Invoke(leadership);
+                NoteRemoval(group.Facts.Leader!);
             }
         }
+    }
+
+    private void NoteRemoval(EndPoint leader)
+    {
+        IsRemoved = true;
+        LogRemoved(logger, RaftAddress.Format(SelfEndPoint), RaftAddress.Format(leader));
+        Interlocked.Exchange(ref leadershipMoved, new(TaskCreationOptions.RunContinuationsAsynchronously)).TrySetResult();
+        LeadershipChanged?.Invoke(leadership);
     }
 
     /// <summary>

@@ -99,17 +99,12 @@ public sealed partial class RaftNode
     private async Task<(ForwardStatus Status, ReadOnlyMemory<byte> Outcome)> TryOnceAsync(
         ProposalId id, ReadOnlyMemory<byte> payload, Task<ReadOnlyMemory<byte>> outcome, long deadline, CancellationToken cancellation)
     {
-        if (cluster is not { } current)
-        {
-            return (ForwardStatus.NotLeader, default);
-        }
-
-        if (current.IsLeading)
+        if (cluster is { IsLeading: true } current)
         {
             return await ProposeHereAsync(current, id, payload, outcome, cancellation);
         }
 
-        if (current.Leader is not { } leader || leader.Equals(SelfEndPoint))
+        if (LeaderEndPoint is not { } leader || leader.Equals(SelfEndPoint))
         {
             return (ForwardStatus.NotLeader, default);
         }
@@ -191,17 +186,12 @@ public sealed partial class RaftNode
 
     private async Task<long?> FindReadIndexAsync(TimeSpan timeout, CancellationToken cancellation)
     {
-        if (cluster is not { } current)
-        {
-            return null;
-        }
-
-        if (current.IsLeading)
+        if (cluster is { IsLeading: true } current)
         {
             return await ReadIndexHereAsync(current, cancellation);
         }
 
-        if (current.Leader is not { } leader || leader.Equals(SelfEndPoint))
+        if (LeaderEndPoint is not { } leader || leader.Equals(SelfEndPoint))
         {
             return null;
         }
@@ -252,10 +242,11 @@ public sealed partial class RaftNode
         store is null ? [] : Members,
         meta.Formation,
         LeaderEndPoint,
-        options.Metadata,
+        wantsVote ? options.Metadata : options.Metadata.SetItem(VoterKey, "false"),
         cluster is null ? string.Empty : transport.Name,
         Wanted.Name,
-        store is null ? null : LogFacts.Of(store, isRestarting));
+        // Without these figures, the voters leave a non-voter out of their election plans.
+        store is null || wantsFeed ? null : LogFacts.Of(store, isRestarting));
 
     /// <summary>What other nodes may ask.</summary>
     private sealed class Requests(RaftNode node) : IPeerRequests
@@ -268,7 +259,16 @@ public sealed partial class RaftNode
         public bool AcceptsConsensus =>
             node.invited || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);
 
-        public void Invite() => node.invited = true;
+        public void Invite()
+        {
+            // A Raft leader of an earlier version knows no non-voters, and would add this node as a voter.
+            if (!node.wantsVote) return;
+            node.invited = true;
+            node.LeaveFeed();
+        }
+
+        public Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation)
+            => node.AnswerNonVoterAsync(kind, request, cancellation);
 
         public void Move(string transport) => node.Order(node.Find(transport));
 
@@ -302,7 +302,10 @@ public sealed partial class RaftNode
             limit.CancelAfter(timeout > TimeSpan.Zero ? timeout : TimeSpan.FromMilliseconds(1));
             try
             {
-                return await node.ReadIndexHereAsync(current, limit.Token);
+                var index = await node.ReadIndexHereAsync(current, limit.Token);
+                // The reader may be a non-voter, which now waits for that entry.
+                node.source!.Expedite(index ?? 0);
+                return index;
             }
             catch (OperationCanceledException)
             {

@@ -46,6 +46,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         this.tls = tls;
         this.logger = logger;
         transport = Wanted;
+        wantsVote = options.WantsVote;
         dialer = new PeerDialer(options.SelfEndPoint, tls, () => this.meta.Identity, contacts, Wanted.BeginsWithHttp);
         client = new PeerRequestClient(dialer);
         news = new CommitNews(options.ElectionTimeoutUpper, stopping.Token);
@@ -71,7 +72,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     public bool IsLeader => leadership.IsLeader && cluster is { IsLeading: true };
 
     /// <summary>The leader that this node knows, itself included.</summary>
-    public EndPoint? LeaderEndPoint => disposed == 0 ? cluster?.Leader : null;
+    public EndPoint? LeaderEndPoint => disposed == 0 ? cluster?.Leader ?? feedLeader : null;
 
     /// <summary>Raft term.</summary>
     public long Term => store!.Term.Term;
@@ -84,10 +85,10 @@ public sealed partial class RaftNode : IAsyncDisposable
 
     /// <summary>The voters, sorted by address.</summary>
     public ImmutableArray<EndPoint> Members
-        => [.. store!.Configuration.Members.Members.OrderBy(RaftAddress.Format, StringComparer.Ordinal)];
+        => [.. Voters.Members.OrderBy(RaftAddress.Format, StringComparer.Ordinal)];
 
     /// <summary>Whether this node votes: false while it waits to be added, and after it was removed.</summary>
-    public bool IsMember => !IsRemoved && store!.Configuration.Members.Members.Contains(SelfEndPoint);
+    public bool IsMember => !IsRemoved && !wantsFeed && Voters.Members.Contains(SelfEndPoint);
 
     /// <summary>Whether this directory belonged to a registered member at some time; one that is none any more was removed.</summary>
     public bool WasRegistered => directory.HasName;
@@ -199,7 +200,8 @@ public sealed partial class RaftNode : IAsyncDisposable
         return new RaftStatus(
             ClusterId, Generation, IsLeader, leader, Term, store.LastIndex, CommitIndex, AppliedIndex, store.SnapshotIndex, store.FileLength,
             leadershipChanges, mean, max, count == 0 ? TimeSpan.Zero : total / count,
-            [.. Members.Select(member => new RaftMember(member, member.Equals(SelfEndPoint), member.Equals(leader), contacts.SinceHeard(member)))]);
+            [.. Members.Select(member => new RaftMember(member, member.Equals(SelfEndPoint), member.Equals(leader), contacts.SinceHeard(member)))])
+        { IsNonVoter = IsNonVoter };
     }
 
     /// <summary>Stops serving; the others elect a new leader if this one led (<see cref="ResignAsync"/> first is kinder).</summary>
@@ -261,10 +263,11 @@ public sealed partial class RaftNode : IAsyncDisposable
             Applied?.Invoke(index);
             WakeUnlessSettled();
         };
+        OpenFeed();
         _ = WatchAsync(store.Stopped);
         _ = WatchAsync(applier.Stopped);
         applier.Start();
-        if (store.Configuration.Members.Members is { Count: 1 } only && only.Contains(SelfEndPoint))
+        if (Voters.Members is { Count: 1 } only && only.Contains(SelfEndPoint))
         {
             // The library makes the only member leader without an election; the term is opened here, as an election would.
             await store.OpenTermAsync();
@@ -289,9 +292,13 @@ public sealed partial class RaftNode : IAsyncDisposable
         try
         {
             await PeerTrust.RequireAsync([.. Members.Where(member => !member.Equals(SelfEndPoint))], options.Security, client, stopping.Token);
-            await ChooseTransportAsync(stopping.Token);
-            await StartConsensusAsync(stopping.Token);
-            monitoring = Task.Run(MonitorAsync, CancellationToken.None);
+            if (!wantsFeed)
+            {
+                await ChooseTransportAsync(stopping.Token);
+                await StartConsensusAsync(stopping.Token);
+            }
+
+            monitoring = Task.Run(TakePartAsync, CancellationToken.None);
         }
         catch (Exception e) when (!stopping.IsCancellationRequested)
         {

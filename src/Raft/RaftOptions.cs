@@ -25,6 +25,12 @@ public sealed record RaftOptions
     /// <summary>Start empty and wait to be added by the leader of an existing group.</summary>
     public bool Join { get; init; }
 
+    /// <summary>The first value of <see cref="RaftNode.WantsVote"/>. A non-voter cannot be an initial member.</summary>
+    public bool WantsVote { get; init; } = true;
+
+    /// <summary>The nodes that this node feeds with committed entries while it leads.</summary>
+    public INonVoterRegistry? NonVoters { get; init; }
+
     /// <summary>Directory of the log, owned by this node alone; created if missing.</summary>
     public required string DataDirectory { get; init; }
 

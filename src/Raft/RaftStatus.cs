@@ -56,4 +56,8 @@ public sealed record RaftStatus(
     TimeSpan CommitLatencyMean,
     TimeSpan CommitLatencyMax,
     TimeSpan FsyncMean,
-    ImmutableArray<RaftMember> Members);
+    ImmutableArray<RaftMember> Members)
+{
+    /// <summary>Whether this node follows the log without a vote.</summary>
+    public bool IsNonVoter { get; init; }
+}

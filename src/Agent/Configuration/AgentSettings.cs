@@ -51,7 +51,7 @@ public static class AgentSettings
             UseSlots = effective.UseSlots,
             GuardsFeeds = dynamic.CopiesLogicalSlots,
             // Only a primary gives copies, and only who may lead needs them.
-            CopiesLogicalSlots = dynamic.CopiesLogicalSlots && !node.Tags.NoFailover && node.Tags.FollowsPrimary,
+            CopiesLogicalSlots = dynamic.CopiesLogicalSlots && !node.Tags.NoFailover && node.Raft.IsVoter && node.Tags.FollowsPrimary,
             UsePgRewind = effective.UsePgRewind,
             RemoveDataDirectoryOnRewindFailure = effective.RemoveDataDirectoryOnRewindFailure,
             RemoveDataDirectoryOnDivergedTimelines = effective.RemoveDataDirectoryOnDivergedTimelines,
@@ -100,6 +100,7 @@ public static class AgentSettings
             SelfEndPoint = RaftAddress.Parse(raft.SelfAddress.ToString()),
             InitialMembers = raft.Join.IsEmpty ? [.. raft.Partners.Prepend(raft.SelfAddress).Select(a => RaftAddress.Parse(a.ToString()))] : [],
             Join = !raft.Join.IsEmpty,
+            WantsVote = raft.IsVoter,
             DataDirectory = raft.DataDirectory,
             Security = raft switch
             {

@@ -39,7 +39,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             foreach (var path in new[] { "name", "scope", "namespace", "raft", "restapi.listen", "restapi.request_queue_size", "postgresql.data_dir",
                 "postgresql.config_dir", "postgresql.config_base_name" })
             {
-                if (!Same(started.Find(path), next.Document.Find(path)))
+                if (!Same(NeedingRestart(started, path), NeedingRestart(next.Document, path)))
                 {
                     notices.Add($"{path} changed; this takes effect when the agent is restarted");
                 }
@@ -50,7 +50,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
                 Name = old.Name,
                 Scope = old.Scope,
                 Namespace = old.Namespace,
-                Raft = old.Raft,
+                Raft = old.Raft with { IsVoter = next.Raft.IsVoter },
                 RestApi = next.RestApi with { Listen = old.RestApi.Listen },
                 Postgresql = next.Postgresql is { } p && old.Postgresql is { } was
                     ? p with { DataDirectory = was.DataDirectory, ConfigDirectory = was.ConfigDirectory, ConfigBaseName = was.ConfigBaseName }
@@ -62,6 +62,9 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             return new(next, [], notices);
         }
     }
+
+    private static SettingValue? NeedingRestart(SettingMap document, string path) =>
+        path == "raft" ? document.Section(path).Without("voter") : document.Find(path);
 
     private static bool Same(SettingValue? a, SettingValue? b) =>
         (a is null && b is null) || (a is not null && b is not null && SettingJson.Write(a) == SettingJson.Write(b));

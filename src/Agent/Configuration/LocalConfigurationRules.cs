@@ -39,6 +39,11 @@ internal static partial class LocalConfigurationRules
             notices.Add("raft.join_policy has no effect without raft.join");
         }
 
+        if (witness && SettingReader.Boolean(raft["voter"]) == false)
+        {
+            Conflict(problems, "raft.voter", raft["voter"], "a witness, or the node of force-new-cluster, must vote; set raft.voter to true");
+        }
+
         RaftSecurity(raft, problems);
         Addresses(d, witness, problems);
         Tls(d, problems);

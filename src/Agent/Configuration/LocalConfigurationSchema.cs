@@ -138,6 +138,7 @@ public static class LocalConfigurationSchema
         Choice(
             "join_policy", "With 'join': auto joins automatically, and ask waits for 'patroni-raft raft add'. The default is auto with raft.password, otherwise ask.",
             ["ask", "auto"], "", Local),
+        Of("voter", SettingType.Boolean, "Whether this node votes in the Raft group. A non-voter does not count for the quorum, and acts as if it had the tags nofailover and nosync. A reload applies a change.", "true", Local),
         Ranged("election_timeout", SettingType.Duration, "Time without a heartbeat from the Raft leader before a Raft election starts. Randomized up to 1.5 times this value.", 100, 30_000,
             "500ms", Local),
         Of("min_timeout", SettingType.Duration, "Patroni's minimum Raft election timeout. Used if election_timeout is absent.", "", Local),

@@ -76,6 +76,13 @@ public sealed record NodeConfiguration
     public string TagsJson =>
         SettingJson.Write(Site is null ? Tags.Reported : Tags.Reported.With(MemberTags.SiteKey, new SettingScalar(Site, SettingScalarKind.Text)));
 
+    /// <summary>The same configuration with the tags that every non-voter has.</summary>
+    public NodeConfiguration AsNonVoter()
+    {
+        var yes = new SettingScalar("true", SettingScalarKind.Boolean);
+        return this with { Tags = TagSettings.From(Document.Section("tags").With("nofailover", yes).With("nosync", yes)) };
+    }
+
     /// <summary>The merged document it was read from; contains passwords.</summary>
     public required SettingMap Document { get; init; }
 
@@ -285,6 +292,9 @@ public sealed record RaftSettings
 
     /// <summary>A node with <see cref="Join"/> asks to be added by itself; else it waits for an operator.</summary>
     public required bool AsksToJoin { get; init; }
+
+    /// <summary>Whether the node is configured to vote. The cluster state says whether it does.</summary>
+    public bool IsVoter { get; init; } = true;
 
     /// <summary>Shortest silence before an election.</summary>
     public required TimeSpan ElectionTimeoutLower { get; init; }

@@ -136,6 +136,7 @@ internal static class NodeConfigurationReader
             Join = [.. (SettingReader.Texts(r["join"]) ?? []).Select(u => new Uri(u))],
             AsksToJoin = r["join"] is not null
                 && (Text(r, "join_policy")?.ToLowerInvariant() is { } policy ? policy == "auto" : Text(r, "password") is not null),
+            IsVoter = SettingReader.Boolean(r["voter"]) ?? true,
             ElectionTimeoutLower = TimeSpan.FromMilliseconds(ElectionTimeoutMs(r)),
         };
     }

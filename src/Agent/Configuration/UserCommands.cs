@@ -107,7 +107,7 @@ public static class UserCommands
     }
 
     /// <summary>Whoever is never promoted needs no command for it.</summary>
-    private static bool MayLead(NodeConfiguration node) => !node.Tags.NoFailover;
+    private static bool MayLead(NodeConfiguration node) => !node.Tags.NoFailover && node.Raft.IsVoter;
 
     private static bool HasData(PostgresSettings settings) => DataDirectory.HasCluster(settings.DataDir);
 

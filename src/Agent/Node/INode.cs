@@ -71,6 +71,9 @@ public interface INode
     /// <summary>The Raft group as DotNext and the replicated state know it.</summary>
     IReadOnlyList<RaftMemberView> RaftMembers { get; }
 
+    /// <summary>The nodes that follow the Raft log without a vote.</summary>
+    IReadOnlyList<RaftMemberView> RaftNonVoters { get; }
+
     /// <summary>Adds a voter; to be called on any node, forwarded to the Raft leader.</summary>
     Task<OperationResult> AddRaftMemberAsync(string address, CancellationToken cancellation);
 

@@ -46,6 +46,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         wasPaused = applied.State.Settings.Pause;
         // Whatever the group does: where a certificate has ended it may have no quorum before a renewed one is taken.
         voter.Certificates.Look();
+        voter.Votes.Look(applied, now);
         // The log of an agent that was started again tells the past first. PostgreSQL has long had what was decided since, and must not be given that back.
         if (applied.IsCurrent) Configure(applied.State, seen);
 

@@ -23,6 +23,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
+    private (NodeConfiguration Read, NodeConfiguration Tagged)? nonVoter;
 
     /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>
     public int ServerVersion { get; private set; }
@@ -49,6 +50,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Own = new(voter.Self, world.RaftAddress, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
             Clock = applied.Clock,
             LeadsGroup = voter.Raft.IsLeader,
+            Disconnected = voter.DisconnectedNonVoters(applied.State),
             StartedMs = voter.StartedMs,
             LookedMs = seen.BeganMs,
             Clocks = ReadClocks(),
@@ -68,6 +70,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         AppliedCluster applied, Observation seen, NodeName? upstream, long now, RunningAction? underWay, bool isOutdated, bool startsNewCluster)
     {
         ClusterState state = applied.State;
+        NodeConfiguration node = ConfigurationIn(state);
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
         string? watchdogProblem = parts.Watchdog.Problem(state.Settings, now);
         (string bootstrapConfig, string? configProblem) = parts.Configuration.BootstrapConfig(state, seen);
@@ -93,8 +96,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             MayBeWritable = parts.Fencing.IsArmed,
             Mark = seen.Promotion,
             FollowMark = seen.FollowMark,
-            Traits = Traits(),
-            Report = Report(seen, upstream, watchdogFailed: watchdogProblem is not null),
+            Traits = Traits(node),
+            Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
             ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
             BootstrapConfigJson = bootstrapConfig,
             BootstrapConfigProblem = configProblem,
@@ -126,10 +129,18 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         };
     }
 
-    /// <summary>What only this process knows of the node; the core says the rest.</summary>
-    private MemberReport Report(Observation seen, NodeName? upstream, bool watchdogFailed)
+    /// <summary>The tags of a non-voter follow the cluster state: a node whose change of vote has to wait keeps its role.</summary>
+    private NodeConfiguration ConfigurationIn(ClusterState state)
     {
-        NodeConfiguration node = voter.Configuration.Current;
+        NodeConfiguration read = voter.Configuration.Current;
+        if (!state.IsNonVoter(voter.Self)) return read;
+        if (nonVoter is not { } known || !ReferenceEquals(known.Read, read)) nonVoter = known = (read, read.AsNonVoter());
+        return known.Tagged;
+    }
+
+    /// <summary>What only this process knows of the node; the core says the rest.</summary>
+    private MemberReport Report(NodeConfiguration node, Observation seen, NodeName? upstream, bool watchdogFailed)
+    {
         LocalPostgres postgres = node.Postgresql!;
         InstanceStatus? status = seen.Status ?? seen.Last;
         string tags = MemberTags.WithWarnings(node.TagsJson,
@@ -165,6 +176,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.CommandStalled, parts.Callbacks.Stalled),
         new(ProblemCodes.ReinitFailed, parts.Requests.CloneProblem),
         new(ProblemCodes.Certificate, voter.Certificates.Trouble),
+        new(ProblemCodes.VotePending, voter.Votes.Problem),
         ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self));
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
@@ -190,9 +202,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     }
 
     /// <summary>What the configuration says of the node: the very object of the last turn as long as nobody changed it.</summary>
-    private NodeTraits Traits()
+    private NodeTraits Traits(NodeConfiguration node)
     {
-        NodeConfiguration node = voter.Configuration.Current;
         PostgresSettings postgres = parts.Instance.Settings;
         if (traits is not { } known || !ReferenceEquals(known.Node, node) || !ReferenceEquals(known.Postgres, postgres))
             traits = known = (node, postgres, TraitsOf(node, postgres));

@@ -149,4 +149,8 @@ public readonly record struct LogBacklog(int Queued, long Lost)
 /// <param name="LeaderAddress">Raft address of the leader, or empty when there is none.</param>
 /// <param name="Peers">Number of voters.</param>
 /// <param name="Elections">Elections seen since the start of this process.</param>
-public sealed record RaftView(string Role, long Term, long CommitIndex, long AppliedIndex, string LeaderAddress, int Peers, long Elections);
+public sealed record RaftView(string Role, long Term, long CommitIndex, long AppliedIndex, string LeaderAddress, int Peers, long Elections)
+{
+    /// <summary>Whether this node follows the Raft log without a vote.</summary>
+    public bool IsNonVoter { get; init; }
+}

@@ -6,6 +6,8 @@ using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
@@ -27,6 +29,7 @@ internal sealed class Voter : IDisposable
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
         addresses = new(cluster);
+        Votes = new(this);
         cluster.Changed += Mailbox.Wake;
         raft.LeadershipChanged += OnLeadershipChanged;
     }
@@ -44,6 +47,7 @@ internal sealed class Voter : IDisposable
     public ReplicatedCluster Cluster { get; }
     public RaftNode Raft { get; }
     public Proposer Proposer { get; }
+    public VoteManager Votes { get; }
     public CertificateWatch Certificates { get; }
     public DiskProbe RaftProbe { get; }
     public Mailbox Mailbox { get; } = new();
@@ -52,6 +56,16 @@ internal sealed class Voter : IDisposable
     public Func<LogBacklog> Backlog { get; }
     /// <summary>Cancelled when the agent ends.</summary>
     public CancellationToken Ending { get; }
+
+    /// <inheritdoc cref="Observed.Disconnected"/>
+    public IReadOnlySet<NodeName>? DisconnectedNonVoters(ClusterState state)
+    {
+        if (!Raft.IsLeader) return null;
+        HashSet<NodeName>? lost = null;
+        foreach ((NodeName name, Peer peer) in state.Peers)
+            if (peer.IsNonVoter && Raft.HasLostContact(peer.RaftAddress, TimeSpan.FromMilliseconds(state.Settings.TtlMs))) (lost ??= []).Add(name);
+        return lost;
+    }
 
     /// <summary>Tells the loop, and all that works beside it, to end.</summary>
     public Task EndAsync() => ending.CancelAsync();

@@ -29,6 +29,7 @@ public abstract partial class VoterAgent
         Voter = voter;
         this.logger = logger;
         operations = new(voter.Raft, voter.Cluster, voter.Proposer);
+        voter.Raft.ChangeVote = operations.ChangeVoteAsync;
         loop = new(voter.Mailbox, voter.StartedMs, logger);
         // The node votes already, and whatever reads the data directory from here on may hang.
         _ = WatchTurnsAsync();
@@ -54,6 +55,9 @@ public abstract partial class VoterAgent
 
     /// <inheritdoc cref="INode.RaftMembers"/>
     public IReadOnlyList<RaftMemberView> RaftMembers => RaftViews.Members(Voter.Raft.GetStatus(), Voter.Cluster.Current.State);
+
+    /// <inheritdoc cref="INode.RaftNonVoters"/>
+    public IReadOnlyList<RaftMemberView> RaftNonVoters => RaftViews.NonVoters(Voter.Raft, Voter.Cluster.Current.State);
 
     /// <inheritdoc cref="INode.RaftIdentity"/>
     public RaftIdentity RaftIdentity => RaftViews.Identity(Voter.Raft, Voter.Configuration.Current);

@@ -86,6 +86,7 @@ internal sealed partial class WitnessDriver : IDriver
             Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness),
             Clock = applied.Clock,
             LeadsGroup = voter.Raft.IsLeader,
+            Disconnected = voter.DisconnectedNonVoters(applied.State),
             StartedMs = voter.StartedMs,
             LookedMs = now,
             RaftProbe = voter.RaftProbe.Latest,

@@ -19,6 +19,9 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     /// <summary>Path of the request.</summary>
     public const string RequestPath = "/raft/join";
 
+    /// <summary>Path of a non-voter's request. At the other path, an earlier version would try to add a voter.</summary>
+    public const string NonVoterPath = "/raft/join/non-voter";
+
     /// <summary>Names the API of the Raft leader when another node was asked.</summary>
     public const string LeaderHeader = "Raft-Leader";
 
@@ -33,14 +36,16 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     /// <summary>
     /// Whether this node has to ask: it waits to be added, may ask for it, and was never a registered member. One that was removed stays out.
     /// </summary>
-    public bool IsNeeded => configuration.Current.Raft.AsksToJoin && !raft.IsMember && !raft.WasRegistered;
+    public bool IsNeeded => configuration.Current.Raft.AsksToJoin && !HasJoined && !raft.WasRegistered;
+
+    private bool HasJoined => raft.IsMember || raft.IsNonVoter;
 
     /// <summary>Asks until the node is a member.</summary>
     /// <returns>Null, or why it is not wanted as it is.</returns>
     public async Task<string?> RunAsync(CancellationToken cancellation)
     {
         TimeSpan pause = FirstPause;
-        while (!raft.IsMember)
+        while (!HasJoined)
         {
             Answer answer = await AskAllAsync(cancellation);
             if (answer.Kind == AnswerKind.Refused) return answer.Reason;
@@ -88,7 +93,7 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
         limit.CancelAfter(AnswerLimit);
         try
         {
-            using HttpResponseMessage answer = await api.PostAsync(url + RequestPath, Body(), limit.Token);
+            using HttpResponseMessage answer = await api.PostAsync(url + (raft.WantsVote ? RequestPath : NonVoterPath), Body(), limit.Token);
             string text = await answer.Content.ReadAsStringAsync(limit.Token);
             string? leader = answer.Headers.TryGetValues(LeaderHeader, out IEnumerable<string>? named) ? named.FirstOrDefault() : null;
             return answer.StatusCode switch
@@ -99,6 +104,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
                 HttpStatusCode.Unauthorized =>
                     new(AnswerKind.Stranger,
                         $"{url} could not authenticate this node ({text}): raft.password and scope must be the same on all nodes"),
+                HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed or HttpStatusCode.NotImplemented when !raft.WantsVote =>
+                    new(AnswerKind.Later, $"{url} runs a version that does not support raft.voter: false; upgrade every agent first"),
                 HttpStatusCode.MethodNotAllowed =>
                     new(
                         AnswerKind.Later,
@@ -119,7 +126,7 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(LogLimit);
-        while (!raft.IsMember && !limit.IsCancellationRequested)
+        while (!HasJoined && !limit.IsCancellationRequested)
             await Task.Delay(TimeSpan.FromMilliseconds(50), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
@@ -14,7 +15,7 @@ namespace Patroni.Raft.Agent.Raft;
 /// <summary>Operations on the Raft group, for data nodes and witnesses alike.</summary>
 public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Proposer proposer)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10), AnswerLimit = TimeSpan.FromSeconds(2);
     // Of two voters either takes the quorum with it, and with that the primary: a process that ends soon after its start must not become the second.
     private static readonly TimeSpan SecondVoterWatched = TimeSpan.FromSeconds(4), LookPause = TimeSpan.FromMilliseconds(400);
     private readonly SemaphoreSlim admitting = new(1, 1);
@@ -62,12 +63,34 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     {
         if (!RaftAddress.TryParse(address, out EndPoint? endpoint)) return new(false, $"\"{address}\" is not a Raft address; expected host:port.");
         MembershipChange change = await raft.AddMemberAsync(endpoint, cancellation);
+        if (change.Status == MembershipChangeStatus.WantsNoVote) return await AddNonVoterAsync(endpoint, cancellation);
         if (change.Status == MembershipChangeStatus.AlreadyMember && await HasLogAsync(endpoint, cancellation))
             return new(true, $"{address} is already a member of the Raft group");
         // Of two voters both are needed for everything.
         string odd = raft.Members.Length == 2 ? "; with two voters, the loss of either one means the loss of the quorum: "
             + "add a third node or a witness" : "";
         return new(change.Succeeded, Explain(change, $"{address} is a member of the Raft group now{odd}"));
+    }
+
+    private async Task<OperationResult> AddNonVoterAsync(EndPoint endpoint, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(Patience);
+        string address = RaftAddress.Format(endpoint);
+        try
+        {
+            RaftPeer there = await raft.GetPeerAsync(endpoint, limit.Token);
+            var peer = new Peer(new(there.Metadata["name"]), address, there.Metadata["api_url"], PeerKind.Data) { IsNonVoter = true };
+            // The operator vouches for the node's scope.
+            Admission? admission = await AdmitAsync("", new("", peer, false), cancellation);
+            return admission?.Verdict == AdmissionVerdict.Add
+                ? new(true, $"{address} is a non-voter of the Raft group now")
+                : new(false, admission?.Reason ?? "The Raft leader has changed. Try again.");
+        }
+        catch (Exception error) when (error is IOException || (error is OperationCanceledException && !cancellation.IsCancellationRequested))
+        {
+            return new(false, $"{address} does not respond: {ErrorText.Of(error)}");
+        }
     }
 
     /// <summary>Whether a member lives and has the group's log: it may have come in by itself, or the answer to the first request was lost.</summary>
@@ -106,8 +129,10 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
             EndPoint address = RaftAddress.Parse(applicant.Peer.RaftAddress);
             RaftPeer there = await raft.GetPeerAsync(address, cancellation);
             if (AdmissionRules.OfAnswer(applicant, there.Metadata.GetValueOrDefault("name")) is { } other) return other;
-            if (voters.Length == 1) await WatchAsync(address, cancellation);
-            MembershipChange change = await raft.AddMemberAsync(address, cancellation);
+            if (voters.Length == 1 && !applicant.Peer.IsNonVoter) await WatchAsync(address, cancellation);
+            MembershipChange change = applicant.Peer.IsNonVoter
+                ? await raft.AddNonVoterAsync(address, () => RecordVoteAsync(applicant.Peer, cancellation), cancellation)
+                : await raft.AddMemberAsync(address, cancellation);
             return change.Status switch
             {
                 MembershipChangeStatus.Done => decided,
@@ -124,6 +149,80 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         finally
         {
             admitting.Release();
+        }
+    }
+
+    /// <summary>Gives a registered node a vote, or takes it away; only the Raft leader can. Every step may be repeated.</summary>
+    /// <returns>Why the change has to wait, or null.</returns>
+    public async Task<string?> ChangeVoteAsync(EndPoint node, bool votes, CancellationToken cancellation)
+    {
+        if (!await admitting.WaitAsync(0, cancellation)) return "Another membership change is in progress.";
+        try
+        {
+            ClusterState state = await ReadAsync(Patience, cancellation);
+            string address = RaftAddress.Format(node);
+            if (state.Peers.Values.FirstOrDefault(known => known.RaftAddress == address) is not { } peer)
+                return $"{address} is not registered in the Raft group.";
+            VoterContact[] voters = await Task.WhenAll(raft.Members.Select(voter => ContactAsync(voter, cancellation)));
+            return await (votes ? GiveVoteAsync(state, peer, voters, cancellation) : TakeVoteAsync(state, peer, voters, cancellation));
+        }
+        catch (ClusterUnavailableException error)
+        {
+            return error.Message;
+        }
+        finally
+        {
+            admitting.Release();
+        }
+    }
+
+    private async Task<string?> GiveVoteAsync(ClusterState state, Peer peer, VoterContact[] voters, CancellationToken cancellation)
+    {
+        Peer voter = peer with { IsNonVoter = false };
+        if (voters.All(other => other.Address != peer.RaftAddress))
+        {
+            if (AdmissionRules.Of(state, "", voters, new("", voter, true)) is { Verdict: not AdmissionVerdict.Add } later) return later.Reason;
+            if (await raft.AddMemberAsync(RaftAddress.Parse(peer.RaftAddress), cancellation) is { Succeeded: false } failed) return failed.Reason;
+        }
+        return await RecordVoteAsync(voter, cancellation);
+    }
+
+    private async Task<string?> TakeVoteAsync(ClusterState state, Peer peer, VoterContact[] voters, CancellationToken cancellation)
+    {
+        // The vote is gone already, or an operator is removing the node.
+        if (voters.All(other => other.Address != peer.RaftAddress)) return null;
+        if (NonVoterRules.WhyVoteIsKept(state, peer, voters) is { } kept) return kept;
+        EndPoint node = RaftAddress.Parse(peer.RaftAddress);
+        if (node.Equals(raft.SelfEndPoint))
+        {
+            VoterContact next = voters.First(other => other.SilentMs is not null && other.Address != peer.RaftAddress);
+            return await raft.TransferAsync(RaftAddress.Parse(next.Address), Patience, cancellation)
+                ? await raft.RequestVoteChangeAsync(votes: false, cancellation)
+                : $"{peer.Name} is the Raft leader, and could not transfer that role to {next.Address}.";
+        }
+        // Recorded first: a node that is neither a voter nor a recorded non-voter counts as removed.
+        if (await RecordVoteAsync(peer with { IsNonVoter = true }, cancellation) is { } refusal) return refusal;
+        return await raft.RemoveMemberAsync(node, cancellation) is { Succeeded: false } failed ? failed.Reason : null;
+    }
+
+    private async Task<string?> RecordVoteAsync(Peer peer, CancellationToken cancellation)
+    {
+        Outcome outcome = await proposer.ProposeAsync(proposer.NextId(), new RegisterPeer(peer) { SetsVote = true }, null, Patience, cancellation);
+        return outcome.IsAccepted ? null : outcome.Reason;
+    }
+
+    /// <summary>Asks a voter now. The time of the last heartbeat would hide a failure of the last seconds.</summary>
+    private async Task<VoterContact> ContactAsync(EndPoint voter, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(AnswerLimit);
+        try
+        {
+            return new(RaftAddress.Format(voter), (await raft.GetPeerAsync(voter, limit.Token)).Leader is null ? null : 0);
+        }
+        catch (Exception error) when (error is IOException || (error is OperationCanceledException && !cancellation.IsCancellationRequested))
+        {
+            return new(RaftAddress.Format(voter), null);
         }
     }
 
@@ -169,6 +268,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         if (Find(cluster.Current.State, nameOrAddress) is not { } endpoint)
             return new(false, $"{nameOrAddress} is neither a member name nor a Raft address (host:port). Run "
                 + "`patroni-raft raft status` to list the members.");
+        if (cluster.Contains(RaftAddress.Format(endpoint)))
+            return new(false, $"{nameOrAddress} is a non-voter and cannot be the Raft leader. Choose a voter from `patroni-raft raft status`.");
         bool moved = await raft.TransferAsync(endpoint, Patience, cancellation);
         return moved
             ? new(true, $"{nameOrAddress} is now the Raft leader")

@@ -12,12 +12,12 @@ namespace Patroni.Raft.Agent.Raft;
 /// Binds the pure state machine to the log. Called by the log's one applier; readers take <see cref="Current"/> without a lock.
 /// The clock is noted at every apply, on every node (architecture, lease rule 3).
 /// </summary>
-public sealed class ReplicatedCluster : IReplicatedStateMachine
+public sealed class ReplicatedCluster : IReplicatedStateMachine, INonVoterRegistry
 {
     private readonly List<Waiter> waiters = [];
     private readonly Lock gate = new();
     private readonly TaskCompletionSource caughtUp = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private long lastPastEvent;
+    private long lastPastEvent, urgency;
     private volatile AppliedCluster current = new(ClusterState.Empty, ExpiryTimers.Empty, false);
 
     /// <summary>What is applied now.</summary>
@@ -57,6 +57,12 @@ public sealed class ReplicatedCluster : IReplicatedStateMachine
         }
     }
 
+    /// <inheritdoc/>
+    public long Urgency => Interlocked.Read(ref urgency);
+
+    /// <inheritdoc/>
+    public bool Contains(string address) => current.State.Peers.Values.Any(peer => peer.IsNonVoter && peer.RaftAddress == address);
+
     /// <summary>Called after every apply, on the applier's thread; must not block.</summary>
     public event Action? Changed;
 
@@ -65,6 +71,7 @@ public sealed class ReplicatedCluster : IReplicatedStateMachine
     {
         CommandEnvelope envelope = CommandCodec.Decode(payload.Span);
         ApplyResult result = ClusterStateMachine.Apply(current.State, envelope, index);
+        if (NonVoterRules.IsUrgent(envelope.Command, result)) Interlocked.Increment(ref urgency);
         Publish(result.State);
         return new(new(envelope.Id.Proposer, envelope.Id.Sequence), CommandCodec.EncodeOutcome(result.Outcome));
     }

@@ -128,9 +128,11 @@ internal static class ClusterDocument
             WriteLag(writer, "replay_lsn", "replay_lag", report.ReplayLsn, leaderLsn);
             WriteLag(writer, "lsn", "lag", report.ReachedLsn, leaderLsn);
         }
-        if (report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside)
+        bool isNonVoter = state.IsNonVoter(member.Name);
+        if (report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter)
         {
             writer.Key("raft").BeginObject();
+            if (isNonVoter) writer.Key("voter").Boolean(false);
             if (absentSince is { } since) writer.Key("absent_since").Text(PythonTime.IsoFormat(since));
             if (report.ActionProgress.Length > 0) writer.Key("job").Text(report.ActionProgress);
             if (report.Note.Length > 0) writer.Key("note").Text(report.Note);

@@ -25,6 +25,7 @@ internal sealed class RaftMetrics
     private readonly Gauge commitIndex;
     private readonly Gauge appliedIndex;
     private readonly Gauge peers;
+    private readonly Gauge voter;
     private readonly Gauge slotBytes;
     private readonly Gauge slotActive;
     private readonly Gauge slotStatus;
@@ -63,6 +64,7 @@ internal sealed class RaftMetrics
         commitIndex = make.CreateGauge("patroni_raft_commit_index", "Highest Raft log index known to be committed.");
         appliedIndex = make.CreateGauge("patroni_raft_applied_index", "Highest Raft log index applied on this node.");
         peers = make.CreateGauge("patroni_raft_peers", "Number of voters of the Raft group.");
+        voter = make.CreateGauge("patroni_raft_voter", "Value is 0 if this node is a non-voter of the Raft group, 1 otherwise.");
         slotBytes = make.CreateGauge("patroni_raft_slot_retained_bytes", "Bytes of WAL retained by a replication slot on this node.",
             labelNames: ["slot", "owner"]);
         slotActive = make.CreateGauge("patroni_raft_slot_active", "Value is 1 if the replication slot is in use, 0 otherwise.",
@@ -145,6 +147,7 @@ internal sealed class RaftMetrics
             commitIndex.Set(raft.CommitIndex);
             appliedIndex.Set(raft.AppliedIndex);
             peers.Set(raft.Peers);
+            voter.Set(raft.IsNonVoter ? 0 : 1);
             SyncProgress sync = snapshot.Synchronous?.Progress ?? SyncProgress.None;
             Member? self = snapshot.State.Members.GetValueOrDefault(snapshot.Self);
             maintenance.Set(self?.Maintenance is null ? 0 : 1);

@@ -45,6 +45,7 @@ internal static class StateDocument
             writer.Key("raft_address").Text(peer.RaftAddress);
             writer.Key("api_url").Text(peer.ApiUrl);
             writer.Key("kind").Text(peer.Kind == PeerKind.Witness ? "witness" : "data");
+            if (peer.IsNonVoter) writer.Key("voter").Boolean(false);
             writer.EndObject();
         }
         writer.EndObject();

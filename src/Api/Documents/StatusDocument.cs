@@ -124,6 +124,7 @@ internal static class StatusDocument
         writer.Key("epoch").Text(snapshot.State.Lease?.Epoch.ToString());
         WriteTimings(writer.Key("timings"), snapshot.State.Settings);
         if (snapshot.IsWitness) writer.Key("witness").Boolean(true);
+        if (raft.IsNonVoter) writer.Key("voter").Boolean(false);
         if (snapshot.IsRemoved) writer.Key("removed").Boolean(true);
         if (snapshot.Upstream is { } upstream) writer.Key("upstream").Text(upstream.Value);
         writer.Key("rule").Text(snapshot.Rule?.Id ?? "");

@@ -22,7 +22,8 @@ internal static class RaftEndpoints
     public static void MapRaft(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
     {
         routes.MapNode(access, "GET", "/raft/identity", context => Identity(context, api));
-        routes.MapNode(access, "POST", GroupJoiner.RequestPath, context => Join(context, api));
+        routes.MapNode(access, "POST", GroupJoiner.RequestPath, context => Join(context, api, isNonVoter: false));
+        routes.MapNode(access, "POST", GroupJoiner.NonVoterPath, context => Join(context, api, isNonVoter: true));
         routes.MapRaftGroup(access, "GET", "/raft/members", context => Reply.Json(context, 200, PythonJsonWriter.ToBytes(api.Node, WriteMembers)));
         routes.MapRaftGroup(access, "POST", "/raft/members", context => Add(context, api));
         routes.MapRaftGroup(access, "DELETE", "/raft/members/{**member}", context => Remove(context, api));
@@ -46,8 +47,16 @@ internal static class RaftEndpoints
     {
         writer.BeginObject();
         writer.Key("cluster_id").Text(node.RaftIdentity.ClusterId);
-        writer.Key("members").BeginArray();
-        foreach (RaftMemberView member in node.RaftMembers)
+        WriteNodes(writer.Key("members"), node.RaftMembers);
+        // A list of its own, because clients count the entries of "members" as voters.
+        if (node.RaftNonVoters is { Count: > 0 } nonVoters) WriteNodes(writer.Key("non_voters"), nonVoters);
+        writer.EndObject();
+    }
+
+    private static void WriteNodes(PythonJsonWriter writer, IReadOnlyList<RaftMemberView> members)
+    {
+        writer.BeginArray();
+        foreach (RaftMemberView member in members)
         {
             writer.BeginObject();
             writer.Key("name").Text(member.Name);
@@ -61,7 +70,6 @@ internal static class RaftEndpoints
             writer.EndObject();
         }
         writer.EndArray();
-        writer.EndObject();
     }
 
     private static async Task Add(HttpContext context, ApiContext api)
@@ -87,8 +95,8 @@ internal static class RaftEndpoints
         await Done(context, api, await api.Node.RemoveRaftMemberAsync(member, IsTrue(json.Root, stopped), context.RequestAborted));
     }
 
-    /// <summary>A node asks to be added: 200 when it is a voter, 412 when something must change first, 503 when it may ask again.</summary>
-    private static async Task Join(HttpContext context, ApiContext api)
+    /// <summary>A node asks to be added: 200 when it was added, 412 when something must change first, 503 when it may ask again.</summary>
+    private static async Task Join(HttpContext context, ApiContext api, bool isNonVoter)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
         string? refusal = json.Refusal;
@@ -103,7 +111,7 @@ internal static class RaftEndpoints
             await Reply.Text(context, 400, refusal);
             return;
         }
-        var peer = new Peer(new(name), address, apiUrl, IsTrue(json.Root, "witness") ? PeerKind.Witness : PeerKind.Data);
+        var peer = new Peer(new(name), address, apiUrl, IsTrue(json.Root, "witness") ? PeerKind.Witness : PeerKind.Data) { IsNonVoter = isNonVoter };
         ulong system = ReadText(json.Root, "system_identifier", out string text) is null && ulong.TryParse(text, out ulong given) ? given : 0;
         var applicant = new Applicant(scope, peer, IsTrue(json.Root, "knows_group")) { SystemIdentifier = system };
         Admission? admission = await api.Node.AdmitAsync(applicant, context.RequestAborted);

@@ -9,6 +9,9 @@ namespace Patroni.Raft.Cli.Client;
 /// <param name="Best">API of the node that has applied most; <c>null</c> when none answers.</param>
 public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best)
 {
+    /// <summary>The nodes without a vote, by name.</summary>
+    public ImmutableArray<SurveyedVoter> NonVoters { get; init; } = [];
+
     /// <summary>Asks all voters that a node knows.</summary>
     /// <exception cref="CliException">No node can be reached.</exception>
     public static async Task<GroupSurvey> TakeAsync(ApiClient api, CancellationToken cancellation)
@@ -21,10 +24,14 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
             throw answer.Unexpected();
         }
 
-        var voters = await AskAsync(api, MembersIn(document), cancellation);
+        var nodes = await AskAsync(api, MembersIn(document), cancellation);
+        var voters = nodes.Where(node => !node.IsNonVoter).ToList();
         api.Learn(voters.Select(voter => voter.Api).OfType<Uri>());
-        var best = voters.Where(voter => voter.Status is not null).MaxBy(voter => voter.AppliedIndex);
-        return new([.. voters.OrderBy(voter => voter.Name, StringComparer.Ordinal)], best?.Api);
+        var best = nodes.Where(node => node.Status is not null).MaxBy(node => node.AppliedIndex);
+        return new([.. voters.OrderBy(voter => voter.Name, StringComparer.Ordinal)], best?.Api)
+        {
+            NonVoters = [.. nodes.Where(node => node.IsNonVoter).OrderBy(node => node.Name, StringComparer.Ordinal)],
+        };
     }
 
     /// <summary>The voters in the terms of <see cref="Situations"/>.</summary>
@@ -35,8 +42,10 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
         ? peers.Entries.Select(
             entry => entry.Value is SettingMap peer ? Member(peer, entry.Key, "raft_address", SettingReader.Text(peer["kind"]) != "witness") : null)
             .OfType<SurveyedVoter>()
-        : (document["members"] as SettingList)?.Items.OfType<SettingMap>().Select(member =>
-            Member(member, SettingReader.Text(member["name"]) ?? "", "address", SettingReader.Boolean(member["data"]) != false)) ?? [];
+        : Listed(document["members"]).Concat(Listed(document["non_voters"]).Select(node => node with { IsNonVoter = true }));
+
+    private static IEnumerable<SurveyedVoter> Listed(SettingValue? list) => (list as SettingList)?.Items.OfType<SettingMap>().Select(member =>
+        Member(member, SettingReader.Text(member["name"]) ?? "", "address", SettingReader.Boolean(member["data"]) != false)) ?? [];
 
     /// <summary>Asks these voters for their status, all at once.</summary>
     internal static Task<SurveyedVoter[]> AskAsync(ApiClient api, IEnumerable<SurveyedVoter> members, CancellationToken cancellation) =>
@@ -46,7 +55,7 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     {
         var address = SettingReader.Text(of[addressKey]) ?? "";
         var api = Uri.TryCreate(SettingReader.Text(of["api_url"]), UriKind.Absolute, out var url) ? new Uri(url.GetLeftPart(UriPartial.Authority)) : null;
-        return new(name.Length > 0 ? name : address, address, api, hasData, null);
+        return new(name.Length > 0 ? name : address, address, api, hasData, null) { IsNonVoter = SettingReader.Boolean(of["voter"]) == false };
     }
 
     private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation)
@@ -64,6 +73,9 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
 /// <param name="Status">The key <c>raft</c> of its status; <c>null</c> when it does not answer.</param>
 public sealed record SurveyedVoter(string Name, string Address, Uri? Api, bool HasData, SettingMap? Status)
 {
+    /// <summary>Whether the node does not count for the quorum.</summary>
+    public bool IsNonVoter { get; init; }
+
     /// <summary>Whether it knows a leader of the group.</summary>
     public bool SeesLeader => SettingReader.Text(Status?["leader"]) is { Length: > 0 };
 

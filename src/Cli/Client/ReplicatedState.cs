@@ -59,7 +59,8 @@ public static class ReplicatedState
 
     private static Peer Peer(JsonProperty peer) =>
         new(new(peer.Name), peer.Value.GetProperty("raft_address").GetString()!, peer.Value.GetProperty("api_url").GetString()!,
-        peer.Value.GetProperty("kind").GetString() == "witness" ? PeerKind.Witness : PeerKind.Data);
+        peer.Value.GetProperty("kind").GetString() == "witness" ? PeerKind.Witness : PeerKind.Data)
+        { IsNonVoter = peer.Value.TryGetProperty("voter", out JsonElement voter) && !voter.GetBoolean() };
 
     private static HandoverRequest? Handover(JsonElement request)
     {

@@ -149,7 +149,8 @@ public static class ConfigurationTemplate
                     + "# Changes require the credentials under authentication. Use the same credentials on all nodes.\n",
                 "raft" =>
                     "\n# The Raft group. In partner_addrs, list the self_addr of all other initial nodes (none for a single node).\n"
-                        + "# Use the same password on all nodes. A node that is added later sets 'join' instead of partner_addrs.\n",
+                        + "# Use the same password on all nodes. A node that is added later sets 'join' instead of partner_addrs.\n"
+                        + "# With 'voter: false', such a node is a read replica that does not count for the quorum.\n",
                 "bootstrap" => "\n# Used only to bootstrap the cluster. Make later changes with 'patroni-raft edit-config'.\n",
                 "postgresql" or "tags" => "\n",
                 _ => "",

@@ -47,8 +47,10 @@ public static class NodeHost
         logging.WarnOfInsecureSettings(node);
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
+        var cluster = new ReplicatedCluster();
         options = options with
         {
+            NonVoters = cluster,
             Metadata = ImmutableDictionary<string, string>.Empty.Add("name", node.Name.Value).Add("api_url", node.RestApi.Url),
             Forming = others => manager.Awaits(others, "waiting for the other initial voters of the Raft group"),
             Transports = node.Raft.Transport == HttpTransport.Instance.Name
@@ -57,7 +59,6 @@ public static class NodeHost
         };
         try
         {
-            var cluster = new ReplicatedCluster();
             var stray = new StrayWatch(node, GuardCommand.ThisProgram(), loggers);
             RaftNode raft = await stray.WhileAsync(() => TakePartAsync(configuration, options, cluster, loggers, manager, signals.Stop));
             bool isStuck = false;
@@ -104,7 +105,7 @@ public static class NodeHost
         try
         {
             // Who is added to a group must answer its members before its API says that it is there.
-            if (!raft.IsMember) await raft.Begun.WaitAsync(cancellation);
+            if (!raft.IsMember && !raft.IsNonVoter) await raft.Begun.WaitAsync(cancellation);
             using var joiner = new GroupJoiner(configuration, raft, loggers.CreateLogger<GroupJoiner>());
             if (joiner.IsNeeded)
             {

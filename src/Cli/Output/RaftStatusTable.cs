@@ -28,7 +28,7 @@ public static class RaftStatusTable
             return YamlText.Block(document) + "\n";
         }
 
-        var rows = ((SettingList)document["members"]!).Items.Cast<SettingMap>().Select(m => (IReadOnlyList<string>)[
+        var rows = RaftTable.Nodes(document).Select(m => (IReadOnlyList<string>)[
             Text(m, "name"), Text(m, "address"), Role(m), Text(m, "term"), Text(m, "commit_index"), Text(m, "applied_index"), Text(m, "lag"), Contact(m)])
             .ToList();
         if (format == "tsv")
@@ -45,9 +45,9 @@ public static class RaftStatusTable
         var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
         var commit = leader?.Figure("commit_index") ?? survey.Voters.Max(v => v.Figure("commit_index"));
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null);
-        var contacts = ((members["members"] as SettingList)?.Items.OfType<SettingMap>() ?? [])
-            .ToLookup(m => SettingReader.Text(m["address"]) ?? "", m => m["last_seen_ms"]);
-        return SettingMap.Empty
+        var contacts = RaftTable.Nodes(members).ToLookup(m => SettingReader.Text(m["address"]) ?? "", m => m["last_seen_ms"]);
+        SettingList List(IEnumerable<SurveyedVoter> nodes) => new([.. nodes.Select(v => Member(v, commit, contacts[v.Address].FirstOrDefault()))]);
+        var document = SettingMap.Empty
             .With("cluster_id", Scalar(SettingReader.Text(members["cluster_id"]) ?? ""))
             .With("leader", leader is null ? new SettingNull() : Scalar(leader.Name))
             .With("term", Number(leader?.Figure("term") ?? survey.Voters.Max(v => v.Figure("term"))))
@@ -58,7 +58,8 @@ public static class RaftStatusTable
             .With(
                 "quorum", new SettingScalar(leader is not null && answering >= VoterArithmetic.Majority(voters) ? "true" : "false", SettingScalarKind.Boolean))
             .With("may_lose", Number(Math.Max(0, answering - VoterArithmetic.Majority(voters))))
-            .With("members", new SettingList([.. survey.Voters.Select(v => Member(v, commit, contacts[v.Address].FirstOrDefault()))]));
+            .With("members", List(survey.Voters));
+        return survey.NonVoters.IsEmpty ? document : document.With("non_voters", List(survey.NonVoters));
     }
 
     private static SettingMap Member(SurveyedVoter voter, long? commit, SettingValue? contact) => SettingMap.Empty
@@ -92,7 +93,8 @@ public static class RaftStatusTable
 
     private static string Role(SettingMap member) =>
         SettingReader.Boolean(member["answers"]) != true
-            ? "unreachable"
+            ? SettingReader.Boolean(member["voter"]) == false ? "Non-voter, unreachable" : "unreachable"
+            : SettingReader.Boolean(member["voter"]) == false ? "Non-voter"
             : Text(member, "role") is { Length: > 0 } role ? char.ToUpperInvariant(role[0]) + role[1..] : "";
 
     private static string Contact(SettingMap member) => SettingReader.Number(member["last_contact_ms"]) is { } ms

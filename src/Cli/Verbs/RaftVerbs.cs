@@ -31,7 +31,7 @@ internal static class RaftVerbs
     private static Command Members(ClientOptionSet client, Terminal terminal)
     {
         var format = ListVerbs.FormatOption();
-        var command = new Command("members", "List the voters of the Raft group") { format };
+        var command = new Command("members", "List the voters and non-voters of the Raft group") { format };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -77,7 +77,7 @@ internal static class RaftVerbs
         };
         var name = new Option<string?>("--name") { Description = "Name of the new voter", HelpName = "NAME" };
         var force = ClusterVerb.Force();
-        var command = new Command("add", "Add a voter to the Raft group") { address, name, force };
+        var command = new Command("add", "Add a voter or non-voter to the Raft group") { address, name, force };
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = client.Open(parsed);
@@ -85,7 +85,8 @@ internal static class RaftVerbs
             if (!parsed.GetValue(force))
             {
                 var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
-                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length), $"Are you sure you want to add {who} to the Raft group?",
+                Confirm(terminal, VoterArithmetic.Adding(who, survey.Voters.Length) + "\nA node with raft.voter: false does not change these numbers.",
+                    $"Are you sure you want to add {who} to the Raft group?",
                     "Aborting addition");
             }
 
@@ -106,7 +107,7 @@ internal static class RaftVerbs
             Description = "Confirm that PostgreSQL is stopped on the removed nodes. "
                 + "Required when the removal could cause split brain, even with --force",
         };
-        var command = new Command("remove", "Remove a voter from the Raft group. "
+        var command = new Command("remove", "Remove a voter or non-voter from the Raft group. "
             + "Stop its agent before or immediately after the removal") { member, stopped, force };
         command.SetAction(async (parsed, stop) =>
         {
@@ -116,13 +117,16 @@ internal static class RaftVerbs
             {
                 var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
                 var others = survey.Voters.Where(v => v.Name != who && v.Address != who).ToList();
-                if (others.Count == survey.Voters.Length)
+                bool isNonVoter = survey.NonVoters.Any(v => v.Name == who || v.Address == who);
+                if (others.Count == survey.Voters.Length && !isNonVoter)
                 {
                     throw new CliException($"{who} is not a voter of the Raft group. The voters are: "
                         + $"{string.Join(", ", others.Select(v => v.Name))}");
                 }
 
-                Confirm(terminal, VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null)),
+                Confirm(terminal,
+                    isNonVoter ? $"{who} is a non-voter, so the quorum does not change."
+                        : VoterArithmetic.Removing(who, [.. others.Select(v => v.Name)], others.Count(v => v.Status is not null)),
                     $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
 

@@ -24,8 +24,8 @@ internal sealed record QuorumSight(int Voters, int Up, bool IsLost)
     /// Counts them. Who does not answer here is gone at once, before the others miss him; where only one node can be reached, the others' word counts.
     /// </summary>
     public static QuorumSight Of(ClusterSight sight) => new(
-        sight.State.Peers.Count,
-        sight.State.Peers.Values.Count(peer => sight.Answers(peer.Name.Value) ?? !IsAbsent(sight, peer.Name.Value)),
+        sight.State.Peers.Values.Count(static peer => !peer.IsNonVoter),
+        sight.State.Peers.Values.Count(peer => !peer.IsNonVoter && (sight.Answers(peer.Name.Value) ?? !IsAbsent(sight, peer.Name.Value))),
         SettingReader.Text(sight.Explained.Section("now")["kind"]) == nameof(SituationKind.NoQuorum));
 
     private static bool IsAbsent(ClusterSight sight, string name) =>

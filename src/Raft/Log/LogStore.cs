@@ -73,6 +73,9 @@ internal sealed partial class LogStore : IAsyncDisposable
 
     public (long Index, GroupConfiguration Members) Configuration => writer.Tail.Configuration;
 
+    /// <summary>The member list before the first entry; meaningful only while the log still begins there.</summary>
+    public GroupConfiguration InitialMembers => writer.Tail.ConfigurationAt(0).Members;
+
     /// <summary>Ends when the log is closed; faults when it stopped itself.</summary>
     public Task Stopped => stopped.Task;
 
@@ -117,6 +120,8 @@ internal sealed partial class LogStore : IAsyncDisposable
     public Task UpdateTermAsync(long term) => Enqueue(w => w.UpdateTerm(term));
 
     public Task VoteAsync(ClusterMemberId member) => Enqueue(w => w.Vote(member));
+
+    public Task SetInitialMembersAsync(GroupConfiguration members) => Enqueue(w => w.SetInitialMembers(members), replacesSegment: true);
 
     public Task<long> OpenTermAsync() => Enqueue(w => w.OpenTerm());
 

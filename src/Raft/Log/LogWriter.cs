@@ -219,6 +219,19 @@ internal sealed class LogWriter : IDisposable
         return true;
     }
 
+    /// <summary>Gives an empty log the member list on which the group began, so that its snapshots will hold the voters.</summary>
+    public bool SetInitialMembers(GroupConfiguration members)
+    {
+        if (Tail.LastIndex > 0)
+        {
+            return false;
+        }
+
+        Tail.Reset(0, 0, 0, members);
+        ReplaceSegment(0);
+        return true;
+    }
+
     /// <summary>For force-new-cluster: opens a term without an election.</summary>
     public long OpenTerm()
     {

@@ -45,6 +45,12 @@ internal static class RaftOptionsValidator
     /// <exception cref="RaftStartException">This node would form a group without itself.</exception>
     public static void RequireSelfAmongInitial(RaftOptions options)
     {
+        if (!options.WantsVote)
+        {
+            throw Refuse("raft.voter is false and the Raft directory is empty, but a non-voter cannot be an initial member. Set "
+                + "raft.join instead of raft.partner_addrs on this node, and leave it out of raft.partner_addrs on the other nodes.");
+        }
+
         if (!options.InitialMembers.Contains(options.SelfEndPoint))
         {
             throw Refuse(

@@ -3,7 +3,9 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using Patroni.Raft.Raft.Log;
+using Patroni.Raft.Raft.NonVoters;
 
 namespace Patroni.Raft.Raft.Transport;
 
@@ -18,6 +20,9 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
     private volatile EndPoint? relayed;
 
     public RequestRelay Relay { get; } = new();
+
+    /// <summary>On a non-voter that cannot reach the Raft leader: the voter that passes its requests on.</summary>
+    public Detour? Detour { get; set; }
 
     /// <summary>See <see cref="RequestRelay.CollectAsync"/>.</summary>
     public async Task<(long Number, byte[] Request)?> CollectAsync(EndPoint follower, EndPoint self, CancellationToken cancellation)
@@ -98,6 +103,43 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return index < 0 ? null : index;
     }
 
+    /// <summary>See <see cref="FeedSource.StandingAsync"/>.</summary>
+    public async Task<Standing> StandingAsync(EndPoint peer, EndPoint self, CancellationToken cancellation)
+        => Standing.Decode(await AskAsync(peer, RequestOf(RequestKind.Standing, self).ToArray(), cancellation));
+
+    /// <summary>See <see cref="FeedSource.ReadAsync"/>.</summary>
+    public async Task<FeedAnswer> FeedAsync(EndPoint leader, EndPoint self, long index, long term, bool mayHold, CancellationToken cancellation)
+    {
+        var request = RequestOf(RequestKind.Feed, self);
+        request.Int64(index);
+        request.Int64(term);
+        request.Byte(mayHold ? (byte)1 : (byte)0);
+        return FeedAnswer.Decode(await AskAsync(leader, request.ToArray(), cancellation));
+    }
+
+    /// <summary>Tells a registered non-voter where to fetch the log.</summary>
+    public async Task InviteNonVoterAsync(EndPoint peer, GroupIdentity group, NonVoterMark mark, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.InviteNonVoter);
+        request.Identity(group);
+        mark.Write(request);
+        await AskAsync(peer, request.ToArray(), cancellation);
+    }
+
+    /// <summary>See <see cref="RaftNode.RequestVoteChangeAsync"/>.</summary>
+    public async Task<string?> ChangeVoteAsync(EndPoint leader, EndPoint self, bool votes, CancellationToken cancellation)
+    {
+        var request = RequestOf(RequestKind.ChangeVote, self);
+        request.Byte(votes ? (byte)1 : (byte)0);
+        var refusal = await AskAsync(leader, request.ToArray(), cancellation);
+        return refusal.Length == 0 ? null : Encoding.UTF8.GetString(refusal);
+    }
+
+    /// <summary>Sends the request of a non-voter to the Raft leader, and returns the answer unchanged.</summary>
+    public Task<byte[]> PassOnAsync(EndPoint leader, byte[] request, CancellationToken cancellation)
+        => AskLinkAsync(leader, request, cancellation);
+
     public async ValueTask DisposeAsync()
     {
         foreach (var peer in links.Keys)
@@ -111,6 +153,14 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
                 }
             }
         }
+    }
+
+    private static ByteWriter RequestOf(RequestKind kind, EndPoint node)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)kind);
+        request.Text(RaftAddress.Format(node));
+        return request;
     }
 
     /// <summary>Asks directly, and also by the relay when that fails or takes long. Only for requests that may be carried out twice.</summary>
@@ -141,8 +191,16 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return await (isRelayed ? indirect : direct);
     }
 
+    private Task<byte[]> AskAsync(EndPoint peer, byte[] request, CancellationToken cancellation)
+    {
+        if (Detour is not { } detour || !detour.Leader.Equals(peer)) return AskLinkAsync(peer, request, cancellation);
+        var wrapped = RequestOf(RequestKind.PassOn, peer);
+        wrapped.Block(request);
+        return AskLinkAsync(detour.Via, wrapped.ToArray(), cancellation);
+    }
+
     /// <exception cref="IOException">The peer is not reachable, refused, or the connection broke: the outcome is unknown.</exception>
-    private async Task<byte[]> AskAsync(EndPoint peer, byte[] request, CancellationToken cancellation)
+    private async Task<byte[]> AskLinkAsync(EndPoint peer, byte[] request, CancellationToken cancellation)
     {
         var lazy = links.GetOrAdd(peer, key => new Lazy<Task<Link>>(() => OpenAsync(key)));
         if (lazy is { IsValueCreated: true, Value: { IsCompletedSuccessfully: true, Result.IsBroken: true } })

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using Patroni.Raft.Raft.Log;
+using Patroni.Raft.Raft.NonVoters;
 
 namespace Patroni.Raft.Raft.Transport;
 
@@ -108,6 +109,13 @@ internal static class PeerRequestServer
                 break;
             case RequestKind.Deliver when sameGroup:
                 requests.Relay.Deliver(BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]), request[9..].ToArray());
+                break;
+            case RequestKind.Standing or RequestKind.Feed or RequestKind.InviteNonVoter or RequestKind.ChangeVote
+                or RequestKind.PassOn when sameGroup:
+                answer.Raw(await requests.AnswerNonVoterAsync(kind, request[1..], cancellation));
+                break;
+            case RequestKind.Standing:
+                answer.Raw(new Standing(StandingKind.OtherGroup).Encode());
                 break;
             case RequestKind.Invite or RequestKind.StandAside or RequestKind.Move:
                 break;

@@ -15,6 +15,11 @@ internal enum RequestKind : byte
     Move = 7,
     Collect = 8,
     Deliver = 9,
+    Standing = 10,
+    Feed = 11,
+    InviteNonVoter = 12,
+    ChangeVote = 13,
+    PassOn = 14,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -149,6 +154,9 @@ internal interface IPeerRequests
 
     /// <summary>The leader is about to add this empty node: from now on consensus connections are welcome.</summary>
     void Invite();
+
+    /// <summary>Answers one of the requests from and to non-voters.</summary>
+    Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation);
 
     /// <summary>The leader moves the group to another transport.</summary>
     void Move(string transport);

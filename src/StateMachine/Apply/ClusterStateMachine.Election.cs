@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
@@ -99,7 +100,7 @@ public static partial class ClusterStateMachine
     {
         foreach (Peer peer in state.Peers.Values)
         {
-            if (peer.Kind != PeerKind.Data || peer.Name == vacancy.FormerHolder || Fitness.IsFenced(state, peer.Name)) continue;
+            if (!NonVoterRules.TakesPartInElections(state, peer) || peer.Name == vacancy.FormerHolder || Fitness.IsFenced(state, peer.Name)) continue;
             if (!vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name)) return false;
         }
         return true;
@@ -167,7 +168,8 @@ public static partial class ClusterStateMachine
     /// <summary>Registered nodes with data that neither stood nor declined, by name.</summary>
     private static ImmutableArray<NodeName> Unanswered(ClusterState state, Vacancy vacancy) =>
     [
-        .. state.Peers.Values.Where(peer => peer.Kind == PeerKind.Data && !vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name))
+        .. state.Peers.Values.Where(peer => NonVoterRules.TakesPartInElections(state, peer)
+                && !vacancy.Stands.ContainsKey(peer.Name) && !vacancy.Declines.ContainsKey(peer.Name))
             .Select(static peer => peer.Name),
     ];
 

@@ -144,10 +144,13 @@ public static partial class ClusterStateMachine
     }
 
     /// <summary>A voter that says what is known of it is accepted and changes nothing.</summary>
-    private static Outcome Register(ApplyContext context, RegisterPeer c) =>
-        context.State.Peers.GetValueOrDefault(c.Peer.Name) == c.Peer
+    private static Outcome Register(ApplyContext context, RegisterPeer c)
+    {
+        Peer peer = c.SetsVote ? c.Peer : c.Peer with { IsNonVoter = context.State.IsNonVoter(c.Peer.Name) };
+        return context.State.Peers.GetValueOrDefault(peer.Name) == peer
             ? context.Accept()
-            : context.MovePeer(PeerTrigger.Register, c.Peer.Name, c.Peer, new PeerRegistered(c.Peer)) ?? context.Accept();
+            : context.MovePeer(PeerTrigger.Register, peer.Name, peer, new PeerRegistered(peer)) ?? context.Accept();
+    }
 
     /// <summary>Why a registered node must stay, or null. Asked before its vote is taken from it, too.</summary>
     /// <param name="state">The applied state.</param>

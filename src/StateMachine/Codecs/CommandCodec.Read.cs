@@ -38,6 +38,8 @@ public static partial class CommandCodec
         CommandTag.AppendHistory => ReadHistory(ref r),
         CommandTag.SetFailsafeTopology => ReadTopology(ref r),
         CommandTag.RegisterPeer => new RegisterPeer(new(r.Node(), r.Text(), r.Text(), r.Enum<PeerKind>())),
+        CommandTag.RegisterPeerWithVote =>
+            new RegisterPeer(new(r.Node(), r.Text(), r.Text(), r.Enum<PeerKind>()) { IsNonVoter = r.Bool() }) { SetsVote = r.Bool() },
         CommandTag.RemovePeer => new RemovePeer(r.Node()),
         CommandTag.RemoveStoppedPeer => new RemovePeer(r.Node()) { Stopped = r.Vacancy() },
         CommandTag.RaiseFeatureLevel => new RaiseFeatureLevel(r.Int32()),

@@ -25,7 +25,7 @@ internal enum CommandTag : byte
     // Kinds of feature level 6.
     SetSyncStateWithReasons = 120, ReportBlocked,
     // Kinds of feature level 7.
-    TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal,
+    TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal, RegisterPeerWithVote,
 }
 
 public static partial class CommandCodec
@@ -59,6 +59,7 @@ public static partial class CommandCodec
         ReportBlocked => CommandTag.ReportBlocked,
         AppendHistory => CommandTag.AppendHistory,
         SetFailsafeTopology => CommandTag.SetFailsafeTopology,
+        RegisterPeer { SetsVote: true } or RegisterPeer { Peer.IsNonVoter: true } => CommandTag.RegisterPeerWithVote,
         RegisterPeer => CommandTag.RegisterPeer,
         RemovePeer { Stopped: not null } => CommandTag.RemoveStoppedPeer,
         RemovePeer => CommandTag.RemovePeer,
@@ -123,7 +124,10 @@ public static partial class CommandCodec
                 w.Int32(c.Topology.Count);
                 foreach ((NodeName node, string url) in c.Topology) { w.Node(node); w.Text(url); }
                 break;
-            case RegisterPeer c: w.Node(c.Peer.Name); w.Text(c.Peer.RaftAddress); w.Text(c.Peer.ApiUrl); w.Byte((byte)c.Peer.Kind); break;
+            case RegisterPeer c:
+                w.Node(c.Peer.Name); w.Text(c.Peer.RaftAddress); w.Text(c.Peer.ApiUrl); w.Byte((byte)c.Peer.Kind);
+                if (TagOf(c) == CommandTag.RegisterPeerWithVote) { w.Bool(c.Peer.IsNonVoter); w.Bool(c.SetsVote); }
+                break;
             case RemovePeer c:
                 w.Node(c.Node);
                 if (c.Stopped is { } vacancy) w.Vacancy(vacancy);

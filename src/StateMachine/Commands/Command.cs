@@ -385,7 +385,14 @@ public sealed record ReportDiscardedWal(NodeName Node, DiscardedWal Wal) : Comma
 
 /// <summary>Register a voter.</summary>
 /// <param name="Peer">The voter.</param>
-public sealed record RegisterPeer(Peer Peer) : Command;
+public sealed record RegisterPeer(Peer Peer) : Command
+{
+    /// <summary>
+    /// Whether <see cref="Peer.IsNonVoter"/> is recorded too. Only the Raft leader sets it, so that a node's own delayed
+    /// registration cannot undo a change of its vote. From feature level <see cref="Decisions.NonVoterRules.Level"/> on.
+    /// </summary>
+    public bool SetsVote { get; init; }
+}
 
 /// <summary>Forget a voter and its member record.</summary>
 /// <param name="Node">Its name.</param>

@@ -70,6 +70,13 @@ public static class AdmissionRules
         if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier)
             return Refuse("join.other-data", $"system ID mismatch: the data directory of {own.Name} has system identifier {applicant.SystemIdentifier}, but the "
                 + $"cluster has {state.SystemIdentifier}; correct postgresql.data_dir, or move the directory away");
+        // A non-voter does not change the quorum, so it need not wait for the voters.
+        if (own.IsNonVoter)
+        {
+            return NonVoterRules.WhyNotNonVoter(state, own) is not { } early ? new(AdmissionVerdict.Add, "join.add", "")
+                : early.Code == OutcomeCode.Invalid ? Refuse("join.non-voter", early.Why.Sentence)
+                : Wait("join.non-voter", early.Why.Sentence);
+        }
         foreach (VoterContact voter in voters)
         {
             Peer? known = state.Peers.Values.FirstOrDefault(peer => peer.RaftAddress == voter.Address);

@@ -48,7 +48,7 @@ public static class FailsafeRules
 {
     private const long LongestTimeoutMs = 2000;
 
-    /// <summary>The change of the recorded topology that is due, or null: the holder and every member that reports; nobody when the mode is off.</summary>
+    /// <summary>The change of the recorded topology that is due, or null: the holder and every voter that reports; nobody when the mode is off.</summary>
     public static SetFailsafeTopology? Topology(NodeView view)
     {
         // Who carries the lease by a promise stays the one who is asked: a new member has promised nothing.
@@ -65,7 +65,7 @@ public static class FailsafeRules
         foreach ((NodeName name, Member member) in view.State.Members)
         {
             if (name == view.Self) continue;
-            string url = member.Presence == MemberPresence.Alive ? member.Report.ApiUrl : "";
+            string url = member.Presence == MemberPresence.Alive && !view.State.IsNonVoter(name) ? member.Report.ApiUrl : "";
             wanted = url.Length > 0 ? wanted.SetItem(name, url) : wanted.Remove(name);
         }
         foreach ((NodeName name, _) in recorded)

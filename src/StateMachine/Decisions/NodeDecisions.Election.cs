@@ -29,6 +29,9 @@ public static partial class NodeDecisions
                         : mayLead == couldLead ? "PostgreSQL is no longer running as a standby"
                         : mayLead ? "the member has become eligible for promotion" : WhyUnprotected(view) ?? "nofailover is set")));
         }
+        // The election does not wait for a non-voter, so its answer would only add to the Raft log.
+        if (view.State.Peers.GetValueOrDefault(view.Self) is { IsNonVoter: true } own && !NonVoterRules.TakesPartInElections(view.State, own))
+            return RestoreWithoutLeader(view, vacancy) ?? Decision.Wait(NodeRule.ElectionDeclined, "a non-voter takes no part in leader elections");
         if (WhyDecline(view) is { } reason) return RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason);
         if (!IsAsked(view) && WhyPromotionWaits(view) is { } failure)
         {

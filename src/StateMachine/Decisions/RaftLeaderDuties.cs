@@ -26,8 +26,9 @@ public static class RaftLeaderDuties
     /// <param name="promise">What this node promised in failsafe mode, or null.</param>
     /// <param name="unixNowMs">Its wall clock in Unix milliseconds, for times that people wrote; 0 when it is not known.</param>
     /// <param name="held">The lease that this node has proven, or null.</param>
+    /// <param name="disconnected">The non-voters that have not asked for the Raft log for a ttl.</param>
     public static ImmutableArray<RaftLeaderDuty> Decide(NodeName self, ClusterState state, ExpiryTimers clock, long nowMs, long startedMs,
-        FailsafePromise? promise = null, long unixNowMs = 0, HeldLease? held = null)
+        FailsafePromise? promise = null, long unixNowMs = 0, HeldLease? held = null, IReadOnlySet<NodeName>? disconnected = null)
     {
         ImmutableArray<RaftLeaderDuty> duties = [];
         if (state.Lease is { Unbounded: false } lease && nowMs >= ExpiryMs(lease, clock, nowMs, promise, held))
@@ -38,7 +39,8 @@ public static class RaftLeaderDuties
             duties = duties.Add(new(new CloseElection(vacancy.Id), "coordinator.close-election"));
         foreach ((_, Member member) in state.Members)
         {
-            if (member.Presence == MemberPresence.Alive && nowMs - clock.TouchAtMs(member.Name) >= state.Settings.TtlMs)
+            long absenceMs = NonVoterRules.AbsenceMs(state, member, disconnected?.Contains(member.Name) == true);
+            if (member.Presence == MemberPresence.Alive && nowMs - clock.TouchAtMs(member.Name) >= absenceMs)
                 duties = duties.Add(new(new ExpireMember(member.Name, member.LastTouchIndex), "coordinator.expire-member"));
             if (IsSlotDue(state, member, nowMs - Math.Max(clock.TouchAtMs(member.Name), clock.SetAsideAtMs(member.Name))))
                 duties = duties.Add(new(new ReleaseMemberSlot(member.Name, member.LastTouchIndex), "coordinator.release-slot"));

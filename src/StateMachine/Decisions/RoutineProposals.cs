@@ -57,7 +57,7 @@ public static class RoutineProposals
 
     /// <summary>
     /// The report that is due, or null. Positions and progress that moved are reported every loop_wait, anything else at once, and all at least three times in
-    /// a ttl.
+    /// a ttl, except on an idle non-voter.
     /// </summary>
     public static TouchMember? Touch(NodeView view, RoutineMemory memory)
     {
@@ -70,7 +70,7 @@ public static class RoutineProposals
         if (known is null || known.Presence != MemberPresence.Alive) return new(view.Self, view.Report);
         long age = view.NowMs - memory.TouchedAtMs;
         if (IsPositionAwaited(view, known) || HasCaughtUp(view, known)) return new(view.Self, view.Report);
-        if (view.Report == known.Report) return age >= settings.TtlMs / 3 ? new(view.Self, view.Report) : null;
+        if (view.Report == known.Report) return age >= NonVoterRules.RepeatMs(view.State, known) ? new(view.Self, view.Report) : null;
         bool onlyPositions = WithPositionsOf(view.Report, known.Report) == known.Report;
         return !onlyPositions || age >= settings.LoopWaitMs ? new(view.Self, view.Report) : null;
     }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -32,7 +33,7 @@ public static class PeerLifecycle
     public static LifecycleTable<PeerState, PeerTrigger> Table { get; } = new(
         [
             new(PeerState.Unknown, PeerTrigger.Register, PeerState.Registered, "peer.register", "a voter registered its name and addresses"),
-            new(PeerState.Registered, PeerTrigger.Register, PeerState.Registered, "peer.register", "the voter's REST API address changed"),
+            new(PeerState.Registered, PeerTrigger.Register, PeerState.Registered, "peer.register", "the node's REST API address or its vote changed"),
             new(PeerState.Registered, PeerTrigger.Remove, PeerState.Unknown, "peer.remove", "an operator removed the voter"),
         ],
         new Dictionary<PeerTrigger, ImmutableArray<Guard>>
@@ -46,6 +47,8 @@ public static class PeerLifecycle
                     asked.State.Peers.Values.FirstOrDefault(known => known.RaftAddress == c.Peer.RaftAddress && known.Name != c.Peer.Name) is { } other
                         ? new(OutcomeCode.NameTaken, Why.AddressTaken.Of(c.Peer.RaftAddress, other.Name))
                         : null),
+                Guard.For<RegisterPeer>("a non-voter needs feature level 7, and a voter becomes one only while another member is the leader",
+                    static (asked, c) => c is { SetsVote: true, Peer.IsNonVoter: true } ? NonVoterRules.WhyNotNonVoter(asked.State, c.Peer) : null),
             ],
             [PeerTrigger.Remove] =
             [

@@ -60,7 +60,7 @@ public static class EventSentences
         CommitsUnblocked e => $"commits on {e.Node} resumed after waiting {Seconds(e.WaitedMs)} for a synchronous standby",
         FailsafeTopologyChanged e => $"the failsafe topology was changed to: {Names(e.Members)}",
         PeerRegistered { Peer: var p } =>
-            $"{p.Name} at {p.RaftAddress} was registered as a {(p.Kind == PeerKind.Witness ? "witness" : "node with PostgreSQL")}",
+            $"{p.Name} at {p.RaftAddress} was registered as a {(p.Kind == PeerKind.Witness ? "witness" : p.IsNonVoter ? "non-voter" : "node with PostgreSQL")}",
         PeerRemoved e => $"{e.Node} was removed from the cluster",
         FeatureLevelRaised e => $"the feature level was raised to {e.Level}",
         GenerationRaised e => $"an operator re-created the Raft group (generation {e.Generation}): {e.Reason}",

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -167,7 +168,7 @@ public static class Situations
         int awaited = 0;
         foreach (Peer peer in state.Peers.Values)
         {
-            if (peer.Kind != PeerKind.Data || vacancy.Stands.ContainsKey(peer.Name) || vacancy.Declines.ContainsKey(peer.Name)) continue;
+            if (!NonVoterRules.TakesPartInElections(state, peer) || vacancy.Stands.ContainsKey(peer.Name) || vacancy.Declines.ContainsKey(peer.Name)) continue;
             bool former = peer.Name == vacancy.FormerHolder;
             if (!former) awaited++;
             reasons.Add($"{peer.Name} {(former ? "is the old leader, and the election does not wait for its response" : "has not responded yet")}: {Doing(state, peer.Name)}");
@@ -219,7 +220,8 @@ public static class Situations
                 reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
         }
         if (current.Length == 0 && (vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted)
-            || (state.Members.Keys.All(vacancy.Declines.ContainsKey) && state.Members.Values.Any(static member => member.Report.IsReverted))))
+            || (state.Members.Keys.All(node => vacancy.Declines.ContainsKey(node) || state.IsNonVoter(node))
+                && state.Members.Values.Any(static member => member.Report.IsReverted))))
         {
             reasons.Add("no candidate contains the last promotion. If no newer copy of the data can be recovered, run 'patroni-raft remove': "
                 + "the cluster then forgets its timeline history and adopts the remaining data; see docs/data-protection.md");

@@ -31,7 +31,7 @@ public sealed partial class NodeCore
         if (seen.LeadsGroup && (hasPostgres || !isRefused))
         {
             ImmutableArray<RaftLeaderDuty> duties =
-                RaftLeaderDuties.Decide(self, view.State, seen.Clock, view.NowMs, seen.StartedMs, view.Promise, view.UnixNowMs, view.Lease);
+                RaftLeaderDuties.Decide(self, view.State, seen.Clock, view.NowMs, seen.StartedMs, view.Promise, view.UnixNowMs, view.Lease, seen.Disconnected);
             foreach (RaftLeaderDuty duty in duties) outbox.Post(duty.Command);
         }
         Decision decision = NodeDecisions.Decide(view);
@@ -77,7 +77,8 @@ public sealed partial class NodeCore
     /// <summary>Whether the log has this voter as it is; proposes it else.</summary>
     private bool Register(Outbox outbox, Observed seen, NodeView view)
     {
-        if (view.State.Peers.TryGetValue(self, out Peer? known) && known == seen.Own) return view.StateIsCurrent;
+        if (view.State.Peers.TryGetValue(self, out Peer? known) && known == (known.IsNonVoter ? seen.Own with { IsNonVoter = true } : seen.Own))
+            return view.StateIsCurrent;
         if (known is not null || view.StateIsCurrent) outbox.Post(new RegisterPeer(seen.Own));
         return false;
     }

@@ -22,6 +22,8 @@ public sealed record Observed : NodeInput
     public required ExpiryTimers Clock { get; init; }
     /// <summary>Whether this node leads the Raft group.</summary>
     public bool LeadsGroup { get; init; }
+    /// <summary>On the Raft leader: the non-voters that have not asked for the Raft log for a ttl; null if there are none.</summary>
+    public IReadOnlySet<NodeName>? Disconnected { get; init; }
     /// <summary>When this life of the agent began, CLOCK_BOOTTIME milliseconds.</summary>
     public required long StartedMs { get; init; }
     /// <summary>When the look at the instance began, CLOCK_BOOTTIME milliseconds.</summary>

@@ -253,6 +253,14 @@ internal static class Why
         "Reporting commits blocked by synchronous_mode_strict needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
     public static readonly With<int, int> DataSafetyLater = new("level.data-safety",
         "This command needs feature level {1}, but the cluster is at level {0}. Upgrade every agent first.");
+    public static readonly With<int, int> NonVotersLater = new("level.non-voters",
+        "raft.voter: false needs feature level {1}, but the cluster is at level {0}. The level rises when the cluster has a leader and every agent is upgraded.");
+    public static readonly With<NodeName> WitnessVotes = new("peer.witness-votes",
+        "{0} is a witness and must vote. Remove raft.voter from its configuration.");
+    public static readonly With<NodeName> LeaderVotes = new("peer.leader-votes",
+        "{0} is the leader, and keeps its vote until a switchover. Run 'patroni-raft switchover'.");
+    public static readonly With<NodeName> VoteNeedsLeader = new("peer.vote-needs-leader",
+        "{0} keeps its vote until the cluster has a leader.");
     public static readonly With<NodeName> AnotherReclones = new("member.reclone-turn",
         "{0} is being re-cloned. The next automatic re-clone starts when {0} is running again.");
     public static readonly With<int, int> PledgesLater = new("level.pledges",

@@ -14,6 +14,10 @@ public static class ReplicationCapacity
     public static MemberProblem? Problem(ClusterState state, NodeName self)
     {
         if (state.Leader != self) return null;
+        // This runs in every iteration of the HA loop, so the tags are read only if the limits could be too low.
+        int others = state.Members.Count - 1;
+        if (Limit(state, "max_wal_senders") > others && (!state.Settings.Postgresql.UseSlots || Limit(state, "max_replication_slots") >= others))
+            return null;
         // A cascading replica counts too, because it streams from the leader while its source is down.
         int replicas = state.Members.Values.Count(member => member.Name != self && !MemberTags.Of(member.Report).NoStream);
         // A replica that is being cloned uses two connections.
@@ -25,10 +29,11 @@ public static class ReplicationCapacity
             $"the cluster has {replicas} replicas: {shortages}; raise the value with 'patroni-raft edit-config', then restart the members");
     }
 
-    private static string? Shortage(ClusterState state, string parameter, int needed)
-    {
-        string? text = state.Settings.Postgresql.Parameters.GetValueOrDefault(parameter);
-        int limit = int.TryParse(text, CultureInfo.InvariantCulture, out int configured) ? configured : DefaultLimit;
-        return limit < needed ? $"{parameter} is {limit} but must be at least {needed}" : null;
-    }
+    private static string? Shortage(ClusterState state, string parameter, int needed) =>
+        Limit(state, parameter) is var limit && limit < needed ? $"{parameter} is {limit} but must be at least {needed}" : null;
+
+    private static int Limit(ClusterState state, string parameter) =>
+        int.TryParse(state.Settings.Postgresql.Parameters.GetValueOrDefault(parameter), CultureInfo.InvariantCulture, out int configured)
+            ? configured
+            : DefaultLimit;
 }

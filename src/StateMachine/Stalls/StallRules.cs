@@ -30,7 +30,8 @@ public static class StallRules
     /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
     internal static ProbeTarget? TargetOf(NodeView view) =>
         view.Kind == PeerKind.Data && Target(view.State) is { } target
-        && (target.Leader == view.Self || view is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } })
+        && (target.Leader == view.Self
+            || (view is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !view.State.IsNonVoter(view.Self)))
             ? target
             : null;
 
@@ -44,7 +45,8 @@ public static class StallRules
 
     /// <summary>The members that probe the leader and still report.</summary>
     internal static IEnumerable<Member> Witnesses(ClusterState state) => state.Members.Values.Where(member =>
-        member.Name != state.Leader && member.Presence == MemberPresence.Alive && MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null });
+        member.Name != state.Leader && member.Presence == MemberPresence.Alive && !state.IsNonVoter(member.Name)
+        && MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null });
 
     /// <summary>Whether there is a witness, and none can connect.</summary>
     internal static bool IsUnreachable(ClusterState state)

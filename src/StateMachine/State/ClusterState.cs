@@ -31,7 +31,7 @@ public sealed record ClusterState
     public ConfigDocument Config { get; init; } = new("{}", 0);
     /// <summary>Known nodes with PostgreSQL, by name.</summary>
     public ImmutableSortedDictionary<NodeName, Member> Members { get; init; } = ImmutableSortedDictionary<NodeName, Member>.Empty;
-    /// <summary>Registered voters, by name.</summary>
+    /// <summary>Registered voters and non-voters, by name.</summary>
     public ImmutableSortedDictionary<NodeName, Peer> Peers { get; init; } = ImmutableSortedDictionary<NodeName, Peer>.Empty;
     /// <summary>A requested switchover or failover; none when nothing is requested.</summary>
     [JsonPropertyName("failover")] public HandoverRequest? Handover { get; init; }
@@ -126,6 +126,9 @@ public sealed record ClusterState
             if (promotion.Epoch == epoch && promotion.Timeline > above) return true;
         return false;
     }
+
+    /// <summary>Whether a node is registered as a non-voter.</summary>
+    public bool IsNonVoter(NodeName node) => Peers.TryGetValue(node, out Peer? peer) && peer.IsNonVoter;
 
     /// <summary>Whether the history tells of the fence of that time.</summary>
     public bool RecordsFence(NodeName node, long atUnixMs)

@@ -171,12 +171,20 @@ public enum DataOrigin
     Rewound,
 }
 
-/// <summary>A voter of the Raft group.</summary>
+/// <summary>A node of the Raft group.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="RaftAddress">host:port of its Raft endpoint.</param>
 /// <param name="ApiUrl">Base URL of its REST API, for forwarding.</param>
 /// <param name="Kind">Whether it has a PostgreSQL.</param>
-public sealed record Peer(NodeName Name, string RaftAddress, string ApiUrl, PeerKind Kind);
+public sealed record Peer(NodeName Name, string RaftAddress, string ApiUrl, PeerKind Kind)
+{
+    /// <summary>
+    /// Whether the node follows the Raft log without a vote. It is set before the node loses its vote, and cleared after
+    /// the node has gained one. Never set below feature level 7.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsNonVoter { get; init; }
+}
 
 /// <summary>Kinds of voters.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<PeerKind>))]

@@ -61,6 +61,8 @@ public static class ProblemCodes
     public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>
     public const string Unclassified = "unclassified";
+    /// <summary>A change of <c>raft.voter</c> cannot take effect yet.</summary>
+    public const string VotePending = "vote.pending";
     /// <summary>A wait that the node cannot end by itself takes too long.</summary>
     public const string WaitOverdue = "wait.overdue";
     /// <summary>A required watchdog cannot be used.</summary>

@@ -44,10 +44,11 @@ public abstract class InProcessGroup : IAsyncLifetime
     }
 
     /// <summary>Forms a group of three.</summary>
-    private protected async Task StartAsync(string transport, int electionTimeoutMs = 300, int longestWriteMs = 1000)
+    private protected async Task StartAsync(string transport, int electionTimeoutMs = 300, int longestWriteMs = 1000,
+        Func<RaftOptions, RaftOptions>? adjust = null)
     {
         ImmutableArray<EndPoint> members = [.. Enumerable.Range(0, 3).Select(static _ => NewAddress())];
-        await Task.WhenAll(members.Cast<IPEndPoint>().Select(self => StartAsync(new RaftOptions
+        await Task.WhenAll(members.Cast<IPEndPoint>().Select(self => new RaftOptions
         {
             BindEndPoint = self,
             SelfEndPoint = self,
@@ -58,7 +59,7 @@ public abstract class InProcessGroup : IAsyncLifetime
             ElectionTimeoutLower = TimeSpan.FromMilliseconds(electionTimeoutMs),
             ElectionTimeoutUpper = TimeSpan.FromMilliseconds(2 * electionTimeoutMs),
             LongestWrite = TimeSpan.FromMilliseconds(longestWriteMs),
-        })));
+        }).Select(options => StartAsync(adjust?.Invoke(options) ?? options)));
     }
 
     /// <summary>Starts an empty node and makes it a voter.</summary>
@@ -96,7 +97,7 @@ public abstract class InProcessGroup : IAsyncLifetime
         await Task.WhenAll(voters.Select(static voter => voter.Node.DisposeAsync().AsTask()));
     }
 
-    private static IPEndPoint NewAddress() => new(IPAddress.Loopback, Ports.Free());
+    private protected static IPEndPoint NewAddress() => new(IPAddress.Loopback, Ports.Free());
 
     private protected sealed record Voter(RaftNode Node, ListMachine Machine, RaftOptions Options)
     {

@@ -124,6 +124,8 @@ public sealed class CommandCodecProperties
                         },
                     },
                 };
+            if (envelope.Command is RegisterPeer register)
+                envelope = envelope with { Command = new RegisterPeer(register.Peer with { IsNonVoter = false }) };
             Assert.Equal(i + 1, CommandCodec.Encode(envelope)[1]);
         }
         Assert.Equal(40, CommandCodec.Encode(any.Envelope(typeof(ReleaseMemberSlot)))[1]);
@@ -137,6 +139,7 @@ public sealed class CommandCodecProperties
         Assert.Equal(104, CommandCodec.Encode(any.Envelope(typeof(HoldClients)))[1]);
         Assert.Equal(105, CommandCodec.Encode(any.Envelope(typeof(ReportResumed)))[1]);
         Assert.Equal(112, CommandCodec.Encode(new(new(1, 1), 0, new RemovePeer(new("a")) { Stopped = new(1, 2) }))[1]);
+        Assert.Equal(132, CommandCodec.Encode(new(new(1, 1), 0, new RegisterPeer(new(new("a"), "a:1", "", PeerKind.Data)) { SetsVote = true }))[1]);
         Assert.Equal(120, CommandCodec.Encode(new(new(1, 1), 0, WithReasons(any)))[1]);
         Assert.Equal(121, CommandCodec.Encode(any.Envelope(typeof(ReportBlocked)))[1]);
         Assert.Equal(128, CommandCodec.Encode(any.Envelope(typeof(TouchMember)))[1]);

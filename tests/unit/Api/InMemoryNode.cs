@@ -56,6 +56,8 @@ internal sealed class InMemoryNode : INode
 
     public OperationResult NextResult { get; set; } = new(true, "restarted successfully");
 
+    public IReadOnlyList<RaftMemberView> RaftNonVoters { get; set; } = [];
+
     public IReadOnlyList<RaftMemberView> RaftMembers { get; set; } =
     [
         new("node0", "127.0.0.1:7400", true, "http://127.0.0.1:8400", true, 0),

@@ -75,7 +75,8 @@ public sealed class RaftVerbTests : IAsyncLifetime
         api.Answers["POST /raft/members"] = (200, "");
         api.Answers["POST /raft/transfer"] = (200, "");
         Assert.StartsWith(
-            "With 10.0.0.4:7008, the Raft group will have 4 voters, 3 votes are needed, 1 failure is tolerated. An even number of voters does not improve fault tolerance.\nAre you sure",
+            "With 10.0.0.4:7008, the Raft group will have 4 voters, 3 votes are needed, 1 failure is tolerated. An even number of voters does not improve fault tolerance.\n"
+                + "A node with raft.voter: false does not change these numbers.\nAre you sure",
             (await api.RunAsync("raft add 10.0.0.4:7008", "y\n")).Output);
         Members("URL", "URL");
         Assert.StartsWith("With 10.0.0.4:7008, the Raft group will have 3 voters, 2 votes are needed, 1 failure is tolerated instead of 0.\n",

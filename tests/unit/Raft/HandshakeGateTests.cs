@@ -220,6 +220,9 @@ public sealed class HandshakeGateTests
     /// <summary>A node that has nothing to say.</summary>
     internal sealed class Nobody : IPeerRequests
     {
+        public Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation)
+            => throw new NotSupportedException();
+
         public RequestRelay Relay { get; } = new();
 
         public NodeFacts Facts =>

@@ -32,9 +32,9 @@ const problemText = ({ code, message }) => code === 'unclassified' ? message : `
 const isLate = ({ explain, lease }) => !!explain.now.failover
   || (explain.now.kind === 'Led' && !!lease && !lease.unbounded && performance.now() - lease.seen > Math.max(lease.ttl / 2, lease.every * 1.5));
 
-/** The cluster records a member as absent only after a ttl. A late lease shows it sooner, and so does a late report of a member that this browser cannot reach. */
+/** The cluster records a member as absent only after a ttl. A late lease shows it sooner, and so does a late report of a member that this browser cannot reach. An idle non-voter reports rarely. */
 const isSilent = (member, seen) => ['absent', 'unknown'].includes(member.state) || (isLeader(member) && isLate(seen))
-  || (seen.reached[member.name] === false && performance.now() - seen.reports[member.name]?.seen > seen.lease?.ttl / 2);
+  || (member.raft?.voter !== false && seen.reached[member.name] === false && performance.now() - seen.reports[member.name]?.seen > seen.lease?.ttl / 2);
 
 function showTopology(seen) {
   const { cluster, state, lease, explain, reached } = seen;
@@ -64,10 +64,10 @@ function card(member, upstream, { lease, phase, takeover, reached, silent }) {
   },
   el('h3', null, el('button', { 'data-do': 'node', 'data-name': member.name }, member.name), el('span.role', null, isLeader(member) && phase !== 'led' ? 'being promoted' : roles[member.role] ?? member.role)),
   el('p', null, absent ? `absent since ${clock(Date.parse(member.raft.absent_since))}` : silent && member.state !== 'unknown' ? `not reporting; last state: ${member.state}` : member.state, member.timeline && ` · timeline ${member.timeline}`),
-  el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`),
+  el('p.dim', null, member.host && `${member.host}:${member.port ?? ''}`, member.site && ` · ${member.site}`, member.raft?.voter === false && ' · non-voter'),
   isLeader(member) && lease && leaseBar(lease),
   absent && el('p.note', null, silence[reached]),
-  member.state === 'streaming' && takeover && !takeover.fit && el('p.note', null, `cannot take over: ${takeover.reason}`),
+  member.state === 'streaming' && member.raft?.voter !== false && takeover && !takeover.fit && el('p.note', null, `cannot take over: ${takeover.reason}`),
   ordersOf(member).map(text => el('p.note', null, text)),
   job && el('p.note', null, job), problemsOf(member).map(problem => el('p.note', null, problemText(problem))),
   member.pending_restart && el('p.note', null, 'restart pending'));
@@ -107,7 +107,7 @@ function drawEdges() {
 /** How many voters may still fail. Of members the cluster itself knows who is silent; a witness is asked. */
 function quorumOf(seen) {
   const { cluster, state, explain, reached } = seen;
-  const voters = Object.entries(state.peers).map(([name, peer]) => {
+  const voters = Object.entries(state.peers).filter(([, peer]) => peer.voter !== false).map(([name, peer]) => {
     const member = cluster.members.find(other => other.name === name);
     return { name, up: peer.kind === 'witness' ? reached[name] !== false : !!member && !isSilent(member, seen) };
   }).sort((a, b) => b.up - a.up || a.name.localeCompare(b.name));

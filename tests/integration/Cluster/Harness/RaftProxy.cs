@@ -27,6 +27,9 @@ internal sealed class RaftProxy : IDisposable
     /// <summary>Where the node listens.</summary>
     public int TargetPort { get; }
 
+    /// <summary>Whether new connections are closed at once. Existing connections stay open.</summary>
+    public bool RefusesNew { get; set; }
+
     /// <summary>Cuts all connections and lets none through, or lets them through again.</summary>
     public void Cut(bool value)
     {
@@ -66,7 +69,7 @@ internal sealed class RaftProxy : IDisposable
         {
             lock (gate)
             {
-                if (cut) return;
+                if (cut || RefusesNew) return;
                 open.Add(from);
                 open.Add(to);
             }
