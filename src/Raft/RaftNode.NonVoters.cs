@@ -259,6 +259,11 @@ public sealed partial class RaftNode
     [LoggerMessage(Level = LogLevel.Information, Message = "This node is a non-voter. It receives the committed Raft log from the Raft leader")]
     private static partial void LogFollows(ILogger logger);
 
+    [LoggerMessage(Level = LogLevel.Warning,
+        Message = "The Raft leader tried to add this node as a voter, because its version does not support raft.voter: false. "
+            + "Upgrade every agent first")]
+    private static partial void LogVoteDeclined(ILogger logger);
+
     [LoggerMessage(Level = LogLevel.Error,
         Message = "The voters belong to another Raft group or generation, as after force-new-cluster. To join again, "
             + "empty the Raft directory of this node and start it with raft.join")]

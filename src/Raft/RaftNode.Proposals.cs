@@ -262,7 +262,12 @@ public sealed partial class RaftNode
         public void Invite()
         {
             // A Raft leader of an earlier version knows no non-voters, and would add this node as a voter.
-            if (!node.wantsVote) return;
+            if (!node.wantsVote)
+            {
+                LogVoteDeclined(node.logger);
+                return;
+            }
+
             node.invited = true;
             node.LeaveFeed();
         }

@@ -7,6 +7,9 @@ public static class ObservationPace
 {
     private const long ChangingMs = 50, StoppedMs = 500, ShortestMs = 100;
 
+    /// <summary>No failover waits for a non-voter, and many of them may share a machine with a voter.</summary>
+    private const long NonVoterChangingMs = 500;
+
     /// <summary>Whatever loop_wait is: a login that is refused, or a server that hangs, is told of within five seconds.</summary>
     private const long LongestMs = 4_000;
 
@@ -31,6 +34,7 @@ public static class ObservationPace
     /// <param name="isSteady">Whether nothing is going on.</param>
     /// <param name="isStopped">Whether PostgreSQL does not run; others may start it.</param>
     /// <param name="loopWaitMs">loop_wait in force.</param>
-    public static TimeSpan Interval(bool isSteady, bool isStopped, long loopWaitMs) =>
-        TimeSpan.FromMilliseconds(isSteady ? Math.Clamp(loopWaitMs, ShortestMs, isStopped ? StoppedMs : LongestMs) : ChangingMs);
+    /// <param name="isNonVoter">Whether this member is a non-voter.</param>
+    public static TimeSpan Interval(bool isSteady, bool isStopped, long loopWaitMs, bool isNonVoter = false) => TimeSpan.FromMilliseconds(
+        isSteady ? Math.Clamp(loopWaitMs, ShortestMs, isStopped ? StoppedMs : LongestMs) : isNonVoter ? NonVoterChangingMs : ChangingMs);
 }

@@ -43,6 +43,6 @@ internal sealed class InstanceLooks(Voter voter, InstanceObserver observer)
         DynamicConfiguration settings = voter.Cluster.Current.State.Settings;
         // A commit waits for a standby that went away until that is seen.
         long paceMs = settings.SynchronousMode == SynchronousMode.Off ? settings.LoopWaitMs : Math.Min(settings.LoopWaitMs, SynchronousLookMs);
-        return ObservationPace.Interval(isSteady && (isStopped || !knowsNothing), isStopped, paceMs);
+        return ObservationPace.Interval(isSteady && (isStopped || !knowsNothing), isStopped, paceMs, voter.Cluster.Current.State.IsNonVoter(voter.Self));
     }
 }

@@ -69,6 +69,8 @@ public static class RoutineProposals
         view.State.Members.TryGetValue(view.Self, out Member? known);
         if (known is null || known.Presence != MemberPresence.Alive) return new(view.Self, view.Report);
         long age = view.NowMs - memory.TouchedAtMs;
+        // The reports of many non-voters would compete with the entries of a failover.
+        if (view.State.Leadership is Vacant or Elected && !NonVoterRules.TakesPartInElections(view.State, peer) && age < settings.TtlMs / 3) return null;
         if (IsPositionAwaited(view, known) || HasCaughtUp(view, known)) return new(view.Self, view.Report);
         if (view.Report == known.Report) return age >= NonVoterRules.RepeatMs(view.State, known) ? new(view.Self, view.Report) : null;
         bool onlyPositions = WithPositionsOf(view.Report, known.Report) == known.Report;

@@ -20,14 +20,15 @@ public sealed class NonVoterTests
         Assert.Contains("\"Voter\": \"no\"", (await cluster.CommandAsync("list", "-f", "json")).Output, StringComparison.Ordinal);
         Assert.Matches(@"patroni_raft_voter\{.*\} 0", (await readers[0].GetAsync("/metrics")).Body);
 
-        TestNode former = await cluster.PrimaryAsync();
-        former.Crash();
-        await cluster.OtherPrimaryAsync(former);
-        TestNode primary = await cluster.PrimaryAsync();
-        Assert.DoesNotContain(primary, readers);
+        // The agent that hangs is the Raft leader too, so the non-voters' connections to it stay open and silent.
+        TestNode former = await cluster.PrimaryAsync(), primary = cluster.DataNodes.Except([former, .. readers]).Single();
+        await TransferAsync(cluster, former);
+        former.SignalAgent(ProcessControl.SigStop);
+        await Wait.UntilAsync("the other voter to be promoted", primary.IsPrimaryAsync);
         await primary.SqlAsync("CREATE TABLE after_failover ()");
         foreach (TestNode reader in readers)
             await Wait.UntilAsync($"{reader.Name} to follow", async () => await reader.TrySqlAsync("SELECT count(*) FROM after_failover") is 0L);
+        former.Crash();
 
         // Three of five nodes run, but only one of three voters.
         witness.KillAgent();
@@ -64,7 +65,7 @@ public sealed class NonVoterTests
         Reload(cluster, primary, voter: true);
         await PendingAsync(primary, false);
 
-        await Wait.UntilAsync("the transfer", async () => (await cluster.CommandAsync("raft", "transfer", changing.Name, "--force")).ExitCode == 0);
+        await TransferAsync(cluster, changing);
         other.KillAgent();
         Reload(cluster, changing, voter: false);
         await PendingAsync(changing, true);
@@ -98,6 +99,9 @@ public sealed class NonVoterTests
         node.Start();
         return node;
     }
+
+    private static Task TransferAsync(TestCluster cluster, TestNode node) => Wait.UntilAsync($"{node.Name} to be the Raft leader", async () =>
+        (await cluster.CommandAsync("raft", "transfer", node.Name, "--force")).ExitCode == 0);
 
     private static void Configure(TestCluster cluster, TestNode node, bool voter)
     {

@@ -118,6 +118,17 @@ public sealed class NonVoterTests
     }
 
     [Theory]
+    [InlineData("b", true)]
+    [InlineData("d", false)]
+    public void Non_voter_holds_its_news_back_during_a_failover(string name, bool reports)
+    {
+        TestCluster cluster = Cluster();
+        cluster.Expire();
+        NodeView view = cluster.View(new(name)) with { Report = TestCluster.Report(name) with { Note = "news" } };
+        Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = view.NowMs - 1_000 }) is not null);
+    }
+
+    [Theory]
     [InlineData(10_000, true, true)]
     [InlineData(39_000, false, false)]
     [InlineData(40_000, false, true)]
