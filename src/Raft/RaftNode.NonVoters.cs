@@ -121,24 +121,24 @@ public sealed partial class RaftNode
     /// <summary>Runs either the consensus or the feed, never both: each assumes that it alone writes the log.</summary>
     private async Task TakePartAsync()
     {
-        CancellationToken token = stopping.Token;
+        CancellationToken cancellation = stopping.Token;
         try
         {
             await MonitorAsync();
-            while (wantsFeed && !token.IsCancellationRequested && !stopped.Task.IsCompleted)
+            while (wantsFeed && !cancellation.IsCancellationRequested && !stopped.Task.IsCompleted)
             {
                 await StopConsensusAsync();
                 LogFollows(logger);
-                await FollowFeedAsync(token);
+                await FollowFeedAsync(cancellation);
                 SetFeedLeader(null);
                 client.Detour = null;
                 plan = ElectionPlan.Usual;
-                await ChooseTransportAsync(token);
-                await BeginAnewAsync(transport, token);
+                await ChooseTransportAsync(cancellation);
+                await BeginAnewAsync(transport, cancellation);
                 await MonitorAsync();
             }
         }
-        catch (Exception e) when (!token.IsCancellationRequested)
+        catch (Exception e) when (!cancellation.IsCancellationRequested)
         {
             // Otherwise the node would look alive and never hear of a leader again.
             stopped.TrySetException(e as RaftStoppedException ?? new RaftStoppedException($"Cannot follow the Raft log: {ErrorText.Of(e)}", e));
