@@ -50,8 +50,14 @@ public sealed record SyncMemory
     /// <summary>Why the last change failed; empty when it did not.</summary>
     public string Failure { get; init; } = "";
 
+    /// <summary>The same, but kept while only the old names are proven again, which the plan does between two attempts.</summary>
+    internal string Unapplied { get; private init; } = "";
+
+    /// <summary>The names of the last change that succeeded.</summary>
+    private SyncNames? Applied { get; init; }
+
     /// <summary>A failure stays in memory until the next success, so it counts only while the agent still retries.</summary>
-    internal bool IsFailing(long nowMs) => Failure.Length > 0 && (Ordered is not null || nowMs - EndedMs < NextAttemptMs);
+    internal bool IsFailing(long nowMs) => Unapplied.Length > 0 && (Ordered is not null || nowMs - EndedMs < NextAttemptMs);
 
     private const long NextAttemptMs = 5_000;
     /// <summary>The newest version of the set that a proposal of this life named: it may be accepted as long as the version stays.</summary>
@@ -82,6 +88,8 @@ public sealed record SyncMemory
         Ordered = null,
         EndedMs = ended.EndedMs,
         Failure = ended.Failure ?? "",
+        Unapplied = ended.Failure ?? (Failure.Length > 0 && ended.Order.Names == Applied ? Unapplied : ""),
+        Applied = ended.Failure is null ? ended.Order.Names : Applied,
         Proof = ended.Failure is null && Ordered is { Names: { } names } ? new(names, ended.Position, Witnesses, OrderedUnder) : null,
     };
 }

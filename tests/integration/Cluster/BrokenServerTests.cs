@@ -69,9 +69,13 @@ public sealed class BrokenServerTests
         Assert.Equal(0L, await standby.SqlAsync("SELECT count(*) FROM acknowledged"));
     });
 
-    [Fact]
-    public Task Syntax_error_that_blocks_commits_is_named_and_fails_health_checks() => RunAsync(async (cluster, primary, standby) =>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task Syntax_error_that_blocks_commits_is_named_and_fails_health_checks(bool hasSpare) => RunAsync(async (cluster, primary, standby) =>
     {
+        // Longer than one attempt to apply the names.
+        await cluster.ConfigureAsync("""{"primary_stall_timeout": 10}""");
         string file = Path.Combine(primary.DataDirectory, "postgresql.auto.conf"), correct = await File.ReadAllTextAsync(file);
         await File.AppendAllTextAsync(file, "work_mem = = 1\n");
         standby.Crash();
@@ -83,7 +87,7 @@ public sealed class BrokenServerTests
         await CommitsAsync(primary);
         await commit;
         await Wait.UntilAsync("/primary to pass", () => primary.PassesAsync("/primary"));
-    });
+    }, hasSpare ? TwoCopies with { DataNodes = 3, Witness = false } : TwoCopies);
 
     [Theory]
     [InlineData("pg_authid")]
@@ -103,11 +107,14 @@ public sealed class BrokenServerTests
         Assert.Equal(epoch, await cluster.EpochAsync());
     });
 
-    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario) => TestCluster.RunAsync(TwoCopies, async cluster =>
+    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario) => RunAsync(scenario, TwoCopies);
+
+    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario, ClusterOptions options) => TestCluster.RunAsync(options, async cluster =>
     {
         await cluster.ConfigureAsync("""{"primary_stall_timeout": 3, "synchronous_mode": true}""");
-        TestNode primary = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
-        await Wait.UntilAsync("a synchronous standby", () => standby.PassesAsync("/sync"));
+        TestNode primary = await cluster.PrimaryAsync();
+        TestNode standby = await Wait.ForAsync("a synchronous standby", async () =>
+            await cluster.WhereAsync(static node => node.PassesAsync("/sync")) is [var only] ? only : null);
         await scenario(cluster, primary, standby);
     });
 
