@@ -197,7 +197,8 @@ public static partial class NodeDecisions
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
                         Hung(view, "this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over"));
             default:
-                return FailOverFromStart(view) ?? Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
+                return FailOverFromStart(view)
+                    ?? Decision.Wait(NodeRule.LeaderStarting, $"waiting for PostgreSQL to {(view.Server is ServerUnresponsive ? "respond" : "start")}");
         }
     }
 
@@ -277,6 +278,8 @@ public static partial class NodeDecisions
 
     private static string Hung(NodeView view, string advice) => view.Server is ServerUnresponsive { LockedBy: not null }
         ? $"{HungReason}, because a shared catalog is locked; end the transaction that holds the lock on the primary"
+        // The stall's message says whether a failover is coming.
+        : view.Stall.Cause != StallCause.None ? $"{HungReason}; see the problem {ProblemCodes.Stalled}"
         : $"{HungReason}; {advice}";
 
     /// <summary>Whether it has not answered for a whole ttl: a busy machine, or a checkpoint, makes it silent for moments.</summary>

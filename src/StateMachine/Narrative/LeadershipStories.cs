@@ -73,6 +73,9 @@ internal sealed class StoryContext
     /// <summary>What the last holder of the lease had come to be. Only a primary's lease has a position that it wrote itself.</summary>
     public HolderRole Holder { get; private set; }
 
+    /// <summary>When a member last reported that it had begun to run as the primary, Unix milliseconds.</summary>
+    public long PrimaryReportedMs { get; private set; }
+
     /// <summary>The loss after one more vacancy: winners that never reported a promotion leave the last primary what it was.</summary>
     public PrimaryLoss LossAfter(EventRecord record, VacancyOpened opened) => PrimaryLost is not { } loss
         ? new(record, opened, opened.FormerHolder is { } holder ? DataOf(holder) : default) { HasWritten = Holder == HolderRole.Primary }
@@ -98,6 +101,7 @@ internal sealed class StoryContext
                 break;
             case MemberChanged e:
                 members.Add(e.Node);
+                if (e is { Role: PostgresRole.Primary, State: PostgresState.Running }) PrimaryReportedMs = record.UnixMs;
                 // A node without data, as between emptying and cloning, does not make what it had before unknown.
                 if (e.Incarnation != Incarnation.None) data[e.Node] = e.Incarnation;
                 break;

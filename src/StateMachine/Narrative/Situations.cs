@@ -72,7 +72,8 @@ public static class Situations
     {
         LeaderLease lease = led.Lease;
         // A leader in trouble may give up a lease that it still renews.
-        bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 };
+        bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 }
+            || state.Members.Values.Any(static member => member.Report.CannotReachLeader);
         if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
                 ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover until you run 'patroni-raft resume'"

@@ -15,6 +15,7 @@ internal sealed class StoryBuilder
     private readonly EventRecord? request;
     private readonly PrimaryLoss? primaryLost;
     private readonly EventRecord? fenceRecord;
+    private readonly bool wasFencedBefore;
     private VacancyOpened? opening;
     private long openedMs;
     private long? firstStandMs;
@@ -37,6 +38,9 @@ internal sealed class StoryBuilder
         fenceRecord = fence is { Event: GuardFenced { Node: var node } } && first.Event is VacancyOpened { FormerHolder: { } holder } && node == holder
             ? fence
             : null;
+        // Without a quorum, a fenced primary restarts read-only. It releases its lease only when the quorum has returned.
+        wasFencedBefore = first.Event is VacancyOpened { Reason: VacancyReason.Shutdown, ShutdownLsn.IsValid: false }
+            && Fence?.AtUnixMs < first.UnixMs && Fence.AtUnixMs > before.PrimaryReportedMs;
         foreach (NodeName member in before.Members)
         {
             followers[member] = new(member, null, "");
@@ -253,6 +257,8 @@ internal sealed class StoryBuilder
             (VacancyReason.Switchover, var from) => $"switchover from {from} to {who}",
             (VacancyReason.Failover, var from) => $"manual failover from {from} to {who}",
             (VacancyReason.Shutdown, _) when IsAfterNewGroup => $"the Raft group was re-created, and {who} was elected",
+            (VacancyReason.Shutdown, var from) when wasFencedBefore =>
+                $"{from} could not renew its lease and was fenced, and {who} was elected when the Raft group had a quorum again",
             (VacancyReason.Shutdown, var from) => $"{from} was shut down, and {who} took over",
             (VacancyReason.Fenced, var from) => $"an operator fenced {from}, and {who} took over",
             (VacancyReason.StandbysDetached, var from) => $"the synchronous standbys lost contact with {from}, and {who} took over before the lease expired",
@@ -275,6 +281,7 @@ internal sealed class StoryBuilder
         long? renewed = opening is { Reason: VacancyReason.LeaseExpired, LastRenewalUnixMs: > 0 } expired ? expired.LastRenewalUnixMs : null;
         long? lost = primaryLost?.Opening is { Reason: VacancyReason.LeaseExpired or VacancyReason.StandbysDetached, LastRenewalUnixMs: > 0 } by
             ? by.LastRenewalUnixMs
+            : wasFencedBefore && primaryLost?.Opening == opening ? Fence!.AtUnixMs
             : primaryLost?.Record.UnixMs;
         bool allBack = promotion is not null && followers.Count > 0 && IsOver;
         return new()

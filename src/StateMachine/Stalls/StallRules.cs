@@ -131,7 +131,7 @@ public static class StallRules
         if (ReportedCause(view) != stall.Cause)
             return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {CrashLimit(view)} crashes: look for the statement in its log";
         if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
-        if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; {Remedy(view)}";
+        if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; there is no automatic failover: {Remedy(view)}";
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
         string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
         if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
@@ -151,7 +151,7 @@ public static class StallRules
     private static string Remedy(NodeView view) => view.Server switch
     {
         ServerUnresponsive { LockedBy: 0 } => "commit or roll back the prepared transaction that holds the lock, from an open session",
-        ServerUnresponsive { LockedBy: { } pid } => $"end the transaction of process {pid}, for example with 'kill {pid}' on {view.Self}",
+        ServerUnresponsive { LockedBy: { } pid } => $"end the transaction of process {pid}, for example with 'kill {pid}' (not kill -9) on {view.Self}",
         _ => $"start that standby, or fix the cause that {ProblemCodes.SynchronousNames} names",
     };
 

@@ -72,6 +72,26 @@ public sealed class FenceReportTests
         cluster.Refuse(OutcomeCode.Invalid, new ReportFenced(A, fence with { Killed = 0, AtUnixMs = 7_000 }));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Outage_without_a_quorum_counts_from_the_fence_unless_the_primary_restarted_in_place(bool restarted)
+    {
+        TestCluster cluster = Led(2);
+        Raise(cluster);
+        FenceFacts fence = Fence(cluster, cluster.NowMs + 9_000);
+        cluster.ClockMs += 40_000;
+        cluster.Accept(new ReportFenced(A, fence));
+        if (restarted) cluster.Accept(new TouchMember(A, cluster.State.Members[A].Report with { Role = PostgresRole.Primary }));
+        cluster.Release(VacancyReason.Shutdown);
+        cluster.Accept(cluster.Stand("a", 5000));
+        cluster.Close();
+        cluster.Promote(2, 1, 5000);
+
+        LeadershipStory story = LeadershipStories.Tell(cluster.State.Events)[0];
+        Assert.Equal((!restarted, !restarted), (story.Phases.WithoutPrimaryMs > 30_000, story.Headline.Contains("fenced", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void It_belongs_to_the_change_that_it_led_to_at_its_own_time_and_bounds_what_could_be_lost()
     {
