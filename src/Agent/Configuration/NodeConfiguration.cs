@@ -77,10 +77,12 @@ public sealed record NodeConfiguration
         SettingJson.Write(Site is null ? Tags.Reported : Tags.Reported.With(MemberTags.SiteKey, new SettingScalar(Site, SettingScalarKind.Text)));
 
     /// <summary>The same configuration with the tags that every non-voter has.</summary>
-    public NodeConfiguration AsNonVoter()
+    /// <param name="stillVotes">Whether the node only prepares to give up its vote, and can still be promoted.</param>
+    public NodeConfiguration AsNonVoter(bool stillVotes = false)
     {
         var yes = new SettingScalar("true", SettingScalarKind.Boolean);
-        return this with { Tags = TagSettings.From(Document.Section("tags").With("nofailover", yes).With("nosync", yes)) };
+        SettingMap tags = Document.Section("tags").With("nosync", yes);
+        return this with { Tags = TagSettings.From(stillVotes ? tags : tags.With("nofailover", yes)) };
     }
 
     /// <summary>The merged document it was read from; contains passwords.</summary>

@@ -23,7 +23,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
-    private (NodeConfiguration Read, NodeConfiguration Tagged)? nonVoter;
+    private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
 
     /// <summary>Of the PostgreSQL that answered last; 0 before one did.</summary>
     public int ServerVersion { get; private set; }
@@ -129,12 +129,14 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         };
     }
 
-    /// <summary>The tags of a non-voter follow the cluster state: a node whose change of vote has to wait keeps its role.</summary>
+    /// <summary>The tags of a non-voter follow the cluster state. Before a node loses its vote, it only leaves the synchronous set.</summary>
     private NodeConfiguration ConfigurationIn(ClusterState state)
     {
         NodeConfiguration read = voter.Configuration.Current;
-        if (!state.IsNonVoter(voter.Self)) return read;
-        if (nonVoter is not { } known || !ReferenceEquals(known.Read, read)) nonVoter = known = (read, read.AsNonVoter());
+        bool votes = !state.IsNonVoter(voter.Self);
+        if (votes && (read.Raft.IsVoter || !NonVoterRules.HasSynchronousSubstitutes(state, voter.Self))) return read;
+        if (nonVoter is not { } known || !ReferenceEquals(known.Read, read) || known.Votes != votes)
+            nonVoter = known = (read, votes, read.AsNonVoter(votes));
         return known.Tagged;
     }
 

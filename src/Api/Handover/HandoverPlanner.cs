@@ -116,7 +116,7 @@ internal static class HandoverPlanner
         if (switchover) return SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
         if (member.Presence != MemberPresence.Alive) return "its agent is not reporting";
         if (member.Report.State != PostgresState.Running) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
-        if (Fitness.WhyDeclines(member.Report) is { } declines) return declines;
+        if ((NonVoterRules.WhyNotPromoted(state, member.Name) ?? Fitness.WhyDeclines(member.Report)) is { } declines) return declines;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
         // By its stand only: a standby that still replays reports the timeline it has come to, and may hold a later one.

@@ -26,6 +26,9 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     /// <summary>Since when a member does not report; <c>null</c> for one that does.</summary>
     public static string? AbsentSince(SettingMap member) => SettingReader.Text(member.Section("raft")["absent_since"]);
 
+    /// <summary>Whether a member has no vote in the Raft group.</summary>
+    public static bool IsNonVoter(SettingMap member) => SettingReader.Boolean(member.Section("raft")["voter"]) == false;
+
     /// <summary>The problems in a member or in a status document. An agent of an earlier version tells only its note.</summary>
     public static ImmutableArray<MemberProblem> Problems(SettingMap member)
     {

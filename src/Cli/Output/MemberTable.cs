@@ -49,7 +49,7 @@ public static class MemberTable
         // One site for all stands in the title.
         if (sites.Count > 1) columns = [columns[0], "Site", .. columns[1..]];
         if (view.All.Any(m => IsSet(m["vip"]))) columns = [.. columns, "VIP"];
-        if (view.All.Any(IsNonVoter)) columns = [.. columns, "Voter"];
+        if (view.All.Any(ClusterView.IsNonVoter)) columns = [.. columns, "Voter"];
         // A sentence would tear a table apart: it stands below.
         var drawn = format is MemberFormat.Pretty or MemberFormat.Topology;
         if (!drawn && view.All.Any(m => Note(m).Length > 0)) columns = [.. columns, "Note"];
@@ -104,7 +104,7 @@ public static class MemberTable
         "Pending restart" => Of(SettingReader.Boolean(member["pending_restart"]) == true ? "*" : ""),
         "Pending restart reason" => Of(Reasons(member, format)),
         "Scheduled restart" => Of(Schedule(member)),
-        "Voter" => Of(IsNonVoter(member) ? "no" : "yes"),
+        "Voter" => Of(ClusterView.IsNonVoter(member) ? "no" : "yes"),
         "Note" => Of(Note(member)),
         "Problems" => Of(Codes(member)),
         _ => member[Key(column)] ?? Of(""),
@@ -150,8 +150,6 @@ public static class MemberTable
         var at = SettingReader.Text(restart["schedule"]) ?? "";
         return SettingReader.Text(restart["postgres_version"]) is { } version ? $"{at} if version < {version}" : at;
     }
-
-    private static bool IsNonVoter(SettingMap member) => SettingReader.Boolean(member.Section("raft")["voter"]) == false;
 
     private static string Site(SettingMap member) => SettingReader.Text(member["site"]) ?? "";
 

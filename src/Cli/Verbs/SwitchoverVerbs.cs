@@ -182,7 +182,9 @@ internal static class SwitchoverVerbs
         {
             throw new CliException(candidate == current
                 ? $"Member {candidate} is already the leader of cluster {view.Scope}"
-                : $"Member {candidate} does not exist in cluster {view.Scope} or is tagged as nofailover");
+                : view.Members.Any(member => ClusterView.Name(member) == candidate && ClusterView.IsNonVoter(member))
+                    ? $"Member {candidate} is a non-voter and cannot be promoted. Set raft.voter to true on {candidate}, and reload its agent"
+                    : $"Member {candidate} does not exist in cluster {view.Scope} or is tagged as nofailover");
         }
     }
 

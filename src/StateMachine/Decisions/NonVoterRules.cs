@@ -3,6 +3,8 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Decisions;
 
@@ -38,18 +40,34 @@ public static class NonVoterRules
         if (others.Length == 0) return $"{peer.Name} is the only voter. Add another voter first.";
         if (WhyNotNonVoter(state, peer) is { } refusal) return refusal.Why.Sentence;
         string[] silent = [.. others.Where(static voter => voter.SilentMs is null).Select(static voter => voter.Address)];
-        return others.Length - silent.Length > others.Length / 2
-            ? null
-            : $"Without the vote of {peer.Name}, the Raft group would have no quorum. Start or remove the voters that do not respond: "
+        if (others.Length - silent.Length <= others.Length / 2)
+        {
+            return $"Without the vote of {peer.Name}, the Raft group would have no quorum. Start or remove the voters that do not respond: "
                 + $"{string.Join(", ", silent)}.";
+        }
+        // A non-voter cannot be promoted, and the members outside of the synchronous set cannot be elected.
+        return IsSynchronous(state, peer.Name)
+            ? $"{peer.Name} is a synchronous standby, and keeps its vote until another standby replaces it. If there is none, add or repair a voter."
+            : null;
     }
+
+    /// <summary>Whether a voter that wants to give up its vote can leave the synchronous set to other standbys.</summary>
+    public static bool HasSynchronousSubstitutes(ClusterState state, NodeName node) =>
+        state.Members.Values.Count(member => member.Name != node && member.Name != state.Leader && SyncPolicy.WhyUnable(member) is null)
+            >= state.Settings.SynchronousNodeCount;
+
+    /// <summary>Why a member cannot be promoted because it has no vote, or null.</summary>
+    public static string? WhyNotPromoted(ClusterState state, NodeName node) =>
+        state.IsNonVoter(node) ? "the member is a non-voter; set raft.voter to true and reload its agent first" : null;
+
+    private static bool IsSynchronous(ClusterState state, NodeName node) => state.Sync.Standbys.Any(standby => standby.Node == node);
 
     /// <summary>
     /// Whether a leader election waits for a node. A former voter counts until the primary has taken it out of the
     /// synchronous set, because it may hold the only copy of a commit.
     /// </summary>
     public static bool TakesPartInElections(ClusterState state, Peer peer) =>
-        peer.Kind == PeerKind.Data && (!peer.IsNonVoter || state.Sync.Standbys.Any(standby => standby.Node == peer.Name));
+        peer.Kind == PeerKind.Data && (!peer.IsNonVoter || IsSynchronous(state, peer.Name));
 
     /// <summary>How often a member repeats an unchanged report, in milliseconds.</summary>
     internal static long RepeatMs(ClusterState state, Member member) =>

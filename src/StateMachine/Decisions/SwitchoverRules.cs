@@ -90,7 +90,7 @@ public static class SwitchoverRules
         if (member.Maintenance is { } order && !Fitness.IsWanted(state, member.Name)) return order.After("the member was put into node maintenance");
         if (report.State != PostgresState.Running) return "PostgreSQL is not running";
         if (report.Role != PostgresRole.Replica) return "the member is not a replica yet";
-        if (Fitness.WhyDeclines(report) is { } declines) return declines;
+        if ((NonVoterRules.WhyNotPromoted(state, member.Name) ?? Fitness.WhyDeclines(report)) is { } declines) return declines;
         if (primaryRuns && report.ReplicationState != "streaming") return "the member is not streaming from the leader";
         if (report.Timeline < timeline) return $"the member is on timeline {report.Timeline}, behind the leader's timeline {timeline}";
         if (timeline.IsKnown && report.Timeline > timeline) return $"the member is on timeline {report.Timeline}, ahead of the leader's timeline {timeline}";

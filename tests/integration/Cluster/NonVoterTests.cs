@@ -92,6 +92,23 @@ public sealed class NonVoterTests
         await Wait.UntilAsync("a commit", async () => (await cluster.PatchConfigAsync(new JsonObject { ["max_timelines_history"] = 7 })).Status == 200);
     });
 
+    [Fact]
+    public Task Synchronous_standby_is_replaced_before_it_loses_its_vote() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
+    {
+        await cluster.ConfigureAsync("""{"synchronous_mode": true}""");
+        TestNode primary = await cluster.PrimaryAsync();
+        TestNode standby = await Wait.ForAsync("a synchronous standby", async () =>
+            (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).FirstOrDefault());
+
+        Reload(cluster, standby, voter: false);
+        await VotersAsync(cluster, [.. cluster.Nodes.Where(node => node != standby).Select(static node => node.Name)]);
+
+        Assert.False(await standby.PassesAsync("/sync"));
+        Printed refused = await cluster.CommandAsync("switchover", "--candidate", standby.Name, "--force");
+        Assert.Contains("raft.voter", refused.ToString(), StringComparison.Ordinal);
+        Assert.True(await primary.IsPrimaryAsync());
+    });
+
     private static TestNode Add(TestCluster cluster, string name, string joinPolicy)
     {
         TestNode node = cluster.AddNode(name, [.. cluster.Nodes.Take(3).Select(static voter => voter.ApiUrl)], joinPolicy: joinPolicy);

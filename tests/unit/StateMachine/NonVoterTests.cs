@@ -59,6 +59,17 @@ public sealed class NonVoterTests
         Assert.Equal(isKept, NonVoterRules.WhyVoteIsKept(Cluster().State, TestCluster.PeerOf("c"), Voters(voters.Split(' '))) is not null);
 
     [Fact]
+    public void Synchronous_standby_keeps_its_vote_until_it_is_replaced()
+    {
+        TestCluster cluster = TestCluster.LedWith("""{"synchronous_mode": true}""", "a", "b", "c").Upgraded();
+        cluster.Accept(cluster.Sync(0, "c"));
+        Assert.NotNull(NonVoterRules.WhyVoteIsKept(cluster.State, TestCluster.PeerOf("c"), Voters("a", "b", "c")));
+        Assert.Null(NonVoterRules.WhyVoteIsKept(cluster.State, TestCluster.PeerOf("b"), Voters("a", "b", "c")));
+        cluster.Silence("b");
+        Assert.False(NonVoterRules.HasSynchronousSubstitutes(cluster.State, new("c")));
+    }
+
+    [Fact]
     public void Non_voter_joins_beside_a_silent_voter_and_passes_the_other_checks()
     {
         TestCluster cluster = Cluster();
