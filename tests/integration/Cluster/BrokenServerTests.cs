@@ -8,6 +8,8 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>A server lacks a resource or a file, or one of its processes hangs. The fault stays until a new client commits.</summary>
 public sealed class BrokenServerTests
 {
+    /// <summary>Seconds that outlast one attempt to apply synchronous_standby_names.</summary>
+    private const int SeveralAttempts = 10;
     private static readonly ClusterOptions TwoCopies = new() { DataNodes = 2, Witness = true, Ttl = 15, RetryTimeout = 5 };
 
     [Theory]
@@ -74,8 +76,6 @@ public sealed class BrokenServerTests
     [InlineData(true)]
     public Task Syntax_error_that_blocks_commits_is_named_and_fails_health_checks(bool hasSpare) => RunAsync(async (cluster, primary, standby) =>
     {
-        // Longer than one attempt to apply the names.
-        await cluster.ConfigureAsync("""{"primary_stall_timeout": 10}""");
         string file = Path.Combine(primary.DataDirectory, "postgresql.auto.conf"), correct = await File.ReadAllTextAsync(file);
         await File.AppendAllTextAsync(file, "work_mem = = 1\n");
         standby.Crash();
@@ -87,7 +87,7 @@ public sealed class BrokenServerTests
         await CommitsAsync(primary);
         await commit;
         await Wait.UntilAsync("/primary to pass", () => primary.PassesAsync("/primary"));
-    }, hasSpare ? TwoCopies with { DataNodes = 3, Witness = false } : TwoCopies);
+    }, hasSpare ? TwoCopies with { DataNodes = 3, Witness = false } : TwoCopies, stallSeconds: SeveralAttempts);
 
     [Theory]
     [InlineData("pg_authid")]
@@ -107,11 +107,10 @@ public sealed class BrokenServerTests
         Assert.Equal(epoch, await cluster.EpochAsync());
     });
 
-    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario) => RunAsync(scenario, TwoCopies);
-
-    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario, ClusterOptions options) => TestCluster.RunAsync(options, async cluster =>
+    private static Task RunAsync(Func<TestCluster, TestNode, TestNode, Task> scenario, ClusterOptions? options = null, int stallSeconds = 3) =>
+        TestCluster.RunAsync(options ?? TwoCopies, async cluster =>
     {
-        await cluster.ConfigureAsync("""{"primary_stall_timeout": 3, "synchronous_mode": true}""");
+        await cluster.ConfigureAsync($$"""{"primary_stall_timeout": {{stallSeconds}}, "synchronous_mode": true}""");
         TestNode primary = await cluster.PrimaryAsync();
         TestNode standby = await Wait.ForAsync("a synchronous standby", async () =>
             await cluster.WhereAsync(static node => node.PassesAsync("/sync")) is [var only] ? only : null);
