@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -11,7 +10,7 @@ namespace Patroni.Raft.StateMachine.Codecs;
 /// Binary form of log entries: version byte, tag byte, proposal id, wall clock, fields in order. Little-endian, no padding.
 /// Tags are never reused; a new field needs a new tag or a new version.
 /// </summary>
-public static partial class CommandCodec
+public static class CommandCodec
 {
     /// <summary>Format version written for what nodes do by themselves.</summary>
     public const byte Version = 1;
@@ -25,7 +24,7 @@ public static partial class CommandCodec
         var buffer = new ArrayBufferWriter<byte>(256);
         var writer = new WireWriter(buffer);
         writer.Byte(envelope.By is null ? Version : RequestedVersion);
-        writer.Byte((byte)TagOf(envelope.Command));
+        writer.Byte((byte)envelope.Command.Tag);
         writer.UInt64(envelope.Id.Proposer);
         writer.UInt64(envelope.Id.Sequence);
         writer.Int64(envelope.UnixMs);
@@ -36,7 +35,7 @@ public static partial class CommandCodec
             writer.Text(by.Address);
             writer.Text(by.Reason);
         }
-        WriteBody(writer, envelope.Command);
+        envelope.Command.Write(writer);
         return buffer.WrittenSpan.ToArray();
     }
 
@@ -53,7 +52,7 @@ public static partial class CommandCodec
         CommandId id = new(reader.UInt64(), reader.UInt64());
         long unixMs = reader.Int64();
         Requester? by = version == RequestedVersion ? new(reader.Text(), reader.Text(), reader.Text(), reader.Text()) : null;
-        Command command = ReadBody(ref reader, tag);
+        Command command = Read(ref reader, tag);
         if (!reader.AtEnd) throw new UndecodableException($"An entry of kind {(CommandTag)tag} has bytes left over.");
         return new(id, unixMs, command) { By = by };
     }
@@ -97,23 +96,68 @@ public static partial class CommandCodec
     {
         string code = reader.Text();
         if (code.Length == 0) throw new UndecodableException("The reason of an outcome has no code.");
-        return new(code, ReadTexts(ref reader));
+        return new(code, reader.Texts());
     }
 
-    private static void WriteSlots(WireWriter writer, ImmutableArray<SlotPosition> slots)
-    {
-        writer.Int32(slots.Length);
-        foreach (SlotPosition slot in slots)
-        {
-            writer.Text(slot.Name);
-            writer.UInt64(slot.Position.Value);
-        }
-    }
+    /// <summary>Reads the fields of a command of the given kind.</summary>
+    internal static Command Read(ref WireReader r, byte tag) => Enum.IsDefined((CommandTag)tag)
+        ? Read(ref r, (CommandTag)tag)
+        : throw new UndecodableException($"The entry is of kind {tag}, which this agent does not know. Upgrade this node.");
 
-    private static ImmutableArray<SlotPosition> ReadSlots(ref WireReader reader)
+    // Without a default arm, a kind that has no reader is a compile error (CS8509).
+#pragma warning disable CS8524
+    private static Command Read(ref WireReader r, CommandTag tag) => tag switch
     {
-        var slots = ImmutableArray.CreateBuilder<SlotPosition>(reader.Count(12));
-        for (int i = 0; i < slots.Capacity; i++) slots.Add(new(reader.Text(), new(reader.UInt64())));
-        return slots.MoveToImmutable();
-    }
+        CommandTag.ClaimInitialization => ClaimInitialization.Read(ref r),
+        CommandTag.AbandonInitialization => AbandonInitialization.Read(ref r),
+        CommandTag.ExpireInitialization => ExpireInitialization.Read(ref r),
+        CommandTag.CompleteInitialization => CompleteInitialization.Read(ref r),
+        CommandTag.StandForElection => StandForElection.Read(ref r),
+        CommandTag.DeclineElection => DeclineElection.Read(ref r),
+        CommandTag.WithdrawFromElection => WithdrawFromElection.Read(ref r),
+        CommandTag.CloseElection => CloseElection.Read(ref r),
+        CommandTag.RenewLeader => RenewLeader.Read(ref r),
+        CommandTag.ReleaseLeader => ReleaseLeader.Read(ref r),
+        CommandTag.ExpireLeader => ExpireLeader.Read(ref r),
+        CommandTag.ReportPromoted => ReportPromoted.Read(ref r),
+        CommandTag.ReportCheckpointed => ReportCheckpointed.Read(ref r),
+        CommandTag.TouchMember => TouchMember.Read(ref r),
+        CommandTag.ExpireMember => ExpireMember.Read(ref r),
+        CommandTag.PatchConfig => PatchConfig.Read(ref r),
+        CommandTag.ReplaceConfig => ReplaceConfig.Read(ref r),
+        CommandTag.RequestFailover => RequestHandover.Read(ref r),
+        CommandTag.ClearFailover => ClearHandover.Read(ref r),
+        CommandTag.SetSyncState => SetSyncState.Read(ref r),
+        CommandTag.AppendHistory => AppendHistory.Read(ref r),
+        CommandTag.SetFailsafeTopology => SetFailsafeTopology.Read(ref r),
+        CommandTag.RegisterPeer => RegisterPeer.Read(ref r),
+        CommandTag.RemovePeer => RemovePeer.Read(ref r),
+        CommandTag.RaiseFeatureLevel => RaiseFeatureLevel.Read(ref r),
+        CommandTag.RaiseGeneration => RaiseGeneration.Read(ref r),
+        CommandTag.WipeCluster => WipeCluster.Read(ref r),
+        CommandTag.ScheduleRestart => ScheduleRestart.Read(ref r),
+        CommandTag.ClearRestart => ClearRestart.Read(ref r),
+        CommandTag.ReportFenced => ReportFenced.Read(ref r),
+        CommandTag.TellProxy => TellProxy.Read(ref r),
+        CommandTag.ReleaseMemberSlot => ReleaseMemberSlot.Read(ref r),
+        CommandTag.ReportSlot => ReportSlot.Read(ref r),
+        CommandTag.RequestLossyFailover => RequestHandover.Read(ref r) with { AcceptsDataLoss = true },
+        CommandTag.PledgeDetached => PledgeDetached.Read(ref r),
+        CommandTag.FollowRemote => FollowRemote.Read(ref r),
+        CommandTag.ReportStandbyLeader => ReportStandbyLeader.Read(ref r),
+        CommandTag.SetNodeMode => SetNodeMode.Read(ref r),
+        CommandTag.EndNodeMode => EndNodeMode.Read(ref r),
+        CommandTag.NoteRequest => NoteRequest.Read(ref r),
+        CommandTag.HoldClients => HoldClients.Read(ref r),
+        CommandTag.ReportResumed => ReportResumed.Read(ref r),
+        CommandTag.RemoveStoppedPeer => RemovePeer.ReadStopped(ref r),
+        CommandTag.SetSyncStateWithReasons => SetSyncState.ReadWithReasons(ref r),
+        CommandTag.ReportBlocked => ReportBlocked.Read(ref r),
+        CommandTag.TouchMemberWithWal => TouchMember.ReadExtended(ref r),
+        CommandTag.StandWithContinuity => StandForElection.ReadWithContinuity(ref r),
+        CommandTag.ClaimReclone => ClaimReclone.Read(ref r),
+        CommandTag.ReportDiscardedWal => ReportDiscardedWal.Read(ref r),
+        CommandTag.RegisterPeerWithVote => RegisterPeer.ReadWithVote(ref r),
+    };
+#pragma warning restore CS8524
 }

@@ -1,5 +1,7 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Text;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Codecs;
@@ -54,14 +56,20 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public long? OptionalInt64() => Bool() ? Int64() : null;
 
-    /// <summary>A count of items that take at least <paramref name="itemBytes"/> bytes each, so that a wild count fails before it allocates.</summary>
-    public int Count(int itemBytes)
+    /// <summary>A list of items that take at least <paramref name="itemBytes"/> bytes each, so that a wild count fails before it allocates.</summary>
+    public ImmutableArray<T> List<T>(int itemBytes, ReadItem<T> read)
     {
         int count = Int32();
         if (count < 0 || (long)count * itemBytes > rest.Length)
             throw new UndecodableException($"The entry announces {count} items and has {rest.Length} bytes left.");
-        return count;
+        var items = ImmutableArray.CreateBuilder<T>(count);
+        for (int i = 0; i < count; i++) items.Add(read(ref this));
+        return items.MoveToImmutable();
     }
+
+    public ImmutableArray<string> Texts() => List(4, static (ref r) => r.Text());
+
+    public ImmutableArray<TimelineFork> Forks() => List(12, static (ref r) => new TimelineFork(new(r.UInt32()), new(r.UInt64())));
 
     public TEnum Enum<TEnum>() where TEnum : struct, Enum
     {
@@ -78,3 +86,5 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public VacancyId Vacancy() => new(UInt32(), Int64());
 }
+
+internal delegate T ReadItem<out T>(ref WireReader reader);

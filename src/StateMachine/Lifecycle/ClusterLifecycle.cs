@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
@@ -97,5 +96,5 @@ public static class ClusterLifecycle
 
     /// <summary>The refusal of a command that the phase has no move for.</summary>
     internal static Refusal Illegal(Asked asked) =>
-        new(OutcomeCode.IllegalTransition, Why.Illegal.Of(CommandCodec.TagOf(asked.Command), asked.State.Leadership.Phase.ToString().ToLowerInvariant()));
+        new(OutcomeCode.IllegalTransition, Why.Illegal.Of(asked.Command.Tag, asked.State.Leadership.Phase.ToString().ToLowerInvariant()));
 }

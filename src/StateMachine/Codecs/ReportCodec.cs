@@ -1,0 +1,85 @@
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Codecs;
+
+/// <summary>Binary form of a <see cref="MemberReport"/>.</summary>
+internal static class ReportCodec
+{
+    /// <summary>Whether the report has a field of feature level 7. Other reports keep the form that earlier versions read.</summary>
+    public static bool IsExtended(MemberReport report) =>
+        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty;
+
+    public static void Write(WireWriter w, MemberReport r)
+    {
+        w.Text(r.ApiUrl);
+        w.Text(r.Host);
+        w.Int32(r.Port);
+        w.UInt64(r.Incarnation.Value);
+        w.UInt64(r.SystemIdentifier);
+        w.Byte((byte)r.State);
+        w.Byte((byte)r.Role);
+        w.UInt32(r.Timeline.Value);
+        w.UInt64(r.WriteLsn.Value);
+        w.UInt64(r.ReceiveLsn.Value);
+        w.UInt64(r.ReplayLsn.Value);
+        w.Text(r.ReplicationState);
+        w.Text(r.AgentVersion);
+        w.Int32(r.ServerVersion);
+        w.Text(r.TagsJson);
+        w.Text(r.PendingRestartJson);
+        w.Text(r.ActionProgress);
+        w.Text(r.Note);
+        w.Int32(r.FeatureLevel);
+        w.Byte((byte)r.Origin);
+        w.Text(r.DiskTrouble);
+        w.Bool(r.WatchdogFailed);
+        if (!IsExtended(r)) return;
+        w.List(r.Problems.Items, static (w, problem) => w.Text(problem.Code).Text(problem.Message));
+        w.Bool(r.IsReverted);
+        w.Bool(r.CannotReachLeader);
+        w.Bool(r.CannotReachRemote);
+        w.Bool(r.Flushed is not null);
+        if (r.Flushed is not { } flushed) return;
+        w.UInt32(flushed.Timeline.Value);
+        w.UInt64(flushed.Lsn.Value);
+    }
+
+    public static MemberReport Read(ref WireReader r) => new()
+    {
+        ApiUrl = r.Text(),
+        Host = r.Text(),
+        Port = r.Int32(),
+        Incarnation = new(r.UInt64()),
+        SystemIdentifier = r.UInt64(),
+        State = r.Enum<PostgresState>(),
+        Role = r.Enum<PostgresRole>(),
+        Timeline = new(r.UInt32()),
+        WriteLsn = new(r.UInt64()),
+        ReceiveLsn = new(r.UInt64()),
+        ReplayLsn = new(r.UInt64()),
+        ReplicationState = r.Text(),
+        AgentVersion = r.Text(),
+        ServerVersion = r.Int32(),
+        TagsJson = r.Text(),
+        PendingRestartJson = r.Text(),
+        ActionProgress = r.Text(),
+        Note = r.Text(),
+        FeatureLevel = r.Int32(),
+        Origin = r.Enum<DataOrigin>(),
+        DiskTrouble = r.Text(),
+        WatchdogFailed = r.Bool(),
+    };
+
+    public static MemberReport ReadExtended(ref WireReader r)
+    {
+        MemberReport report = Read(ref r) with
+        {
+            Problems = new(r.List(8, static (ref r) => new MemberProblem(r.Text(), r.Text()))),
+            IsReverted = r.Bool(),
+            CannotReachLeader = r.Bool(),
+            CannotReachRemote = r.Bool(),
+            Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null,
+        };
+        return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
+    }
+}
