@@ -63,6 +63,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Contacts = parts.Reach.TakeContacts(),
             UnderWay = voter.Proposer.UnderWay,
             Sender = seen.Sender,
+            RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
         };
     }
 

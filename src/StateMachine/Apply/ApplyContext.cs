@@ -16,6 +16,9 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
 
     public ClusterState State { get; set; } = state;
 
+    /// <summary>The command that the lifecycles judge: the entry's own, or the one inside an operation command.</summary>
+    public Command Command { get; set; } = envelope.Command;
+
     public long Index => index;
 
     public CommandId Id => envelope.Id;
@@ -23,7 +26,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     public long UnixMs => envelope.UnixMs;
 
     /// <summary>Who asked for the command, as the state may keep it; null for what nodes do by themselves.</summary>
-    public Requester? By { get; } = state.FeatureLevel >= ClusterStateMachine.AuditLevel ? envelope.By?.Bounded : null;
+    public Requester? By { get; set; } = state.FeatureLevel >= ClusterStateMachine.AuditLevel ? envelope.By?.Bounded : null;
 
     public ImmutableArray<EventRecord> Events => events.ToImmutable();
 
@@ -50,7 +53,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     public Outcome Illegal() => Reject(ClusterLifecycle.Illegal(Asked));
 
     /// <summary>The command as the lifecycles judge it.</summary>
-    private Asked Asked => new(State, envelope.Command, envelope.Id, envelope.UnixMs);
+    private Asked Asked => new(State, Command, envelope.Id, envelope.UnixMs);
 
     /// <summary>A refusal of a lifecycle.</summary>
     public Outcome Reject(Refusal refusal) => Reject(refusal.Code, refusal.Why);
@@ -149,6 +152,12 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
         return Change(ModeLifecycle.Table, ModeLifecycle.StateOf(member?.OrderOf(mode)), trigger,
             () => State with { Members = State.Members.SetItem(node, member!.With(mode, next)) }, happened);
     }
+
+    /// <summary>Starts or changes the running operation and records what happened; the refusal, or null.</summary>
+    public Outcome? MoveOperation(OperationTrigger trigger, Operation? next, ClusterEvent? happened) =>
+        Change(OperationLifecycle.Table, OperationLifecycle.StateOf(State.Operation), trigger,
+            () => State with { Operations = [.. (State.Operations ?? []).Where(other => other.Id != next!.Id).TakeLast(Operation.Capacity - 1), next!] },
+            happened);
 
     /// <summary>Asks a lifecycle for a move, makes it, and records what happened; the refusal, or null.</summary>
     private Outcome? Change<TState, TTrigger>(

@@ -93,6 +93,7 @@ public static partial class ClusterStateMachine
         if ((isBeingMade ? context.Ask(InitializationTrigger.Wipe) : context.Ask(ClusterTrigger.Wipe)) is { } refusal) return refusal;
         string rule = isBeingMade ? context.Move(InitializationTrigger.Wipe, new Uninitialized()) : context.Move(ClusterTrigger.Wipe, new Uninitialized());
         RetirePermanentSlots(context, DynamicConfiguration.Default);
+        if (context.State.Operation is not null) OperationHandlers.Close(context, OperationStatus.Cancelled, "the cluster was removed");
         if (context.State.Handover is not null) context.MoveHandover(HandoverTrigger.Wipe, null, null);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Wipe, static () => SyncState.None);
         if (context.State.HeldClients is not null) context.MoveClients(ClientTrigger.Wipe, null, null);

@@ -127,7 +127,7 @@ public static partial class ClusterStateMachine
 
     // Without a default arm, a kind that has no handler is a compile error (CS8509).
 #pragma warning disable CS8524
-    private static Outcome Dispatch(ApplyContext context, Command c) => c.Tag switch
+    internal static Outcome Dispatch(ApplyContext context, Command c) => c.Tag switch
     {
         CommandTag.ClaimInitialization => Claim(context, (ClaimInitialization)c),
         CommandTag.AbandonInitialization => Abandon(context, (AbandonInitialization)c),
@@ -173,6 +173,10 @@ public static partial class ClusterStateMachine
         CommandTag.ReportResumed => ReportResumed(context, (ReportResumed)c),
         CommandTag.ClaimReclone => ClaimReclone(context, (ClaimReclone)c),
         CommandTag.ReportDiscardedWal => Discarded(context, (ReportDiscardedWal)c),
+        CommandTag.StartOperation => OperationHandlers.Start(context, (StartOperation)c),
+        CommandTag.AdvanceOperation => OperationHandlers.Advance(context, (AdvanceOperation)c),
+        CommandTag.EndOperation => OperationHandlers.End(context, (EndOperation)c),
+        CommandTag.ReportTask => OperationHandlers.Report(context, (ReportTask)c),
     };
 #pragma warning restore CS8524
 }

@@ -158,6 +158,10 @@ public static class CommandCodec
         CommandTag.ClaimReclone => ClaimReclone.Read(ref r),
         CommandTag.ReportDiscardedWal => ReportDiscardedWal.Read(ref r),
         CommandTag.RegisterPeerWithVote => RegisterPeer.ReadWithVote(ref r),
+        CommandTag.StartOperation => StartOperation.Read(ref r),
+        CommandTag.AdvanceOperation => AdvanceOperation.Read(ref r),
+        CommandTag.EndOperation => EndOperation.Read(ref r),
+        CommandTag.ReportTask => ReportTask.Read(ref r),
     };
 #pragma warning restore CS8524
 }

@@ -20,4 +20,5 @@ internal enum CommandTag : byte
     SetSyncStateWithReasons = 120, ReportBlocked,
     // Kinds of feature level 7.
     TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal, RegisterPeerWithVote,
+    StartOperation, AdvanceOperation, EndOperation, ReportTask,
 }

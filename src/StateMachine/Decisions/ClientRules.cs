@@ -23,7 +23,7 @@ public static class ClientRules
 
     /// <summary>Whether there is a primary to go on with, as far as the log tells.</summary>
     public static bool IsOver(ClusterState state) =>
-        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || state.Handover?.RequestIndex != hold.RequestIndex);
+        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || !state.InterruptsPrimary(hold.RequestIndex));
 
     /// <summary>The poolers that this node has to tell now.</summary>
     public static ImmutableArray<string> Due(NodeView view) => view.State.HeldClients is { } hold && MayGoOn(view) ? Due(view, hold) : [];

@@ -13,32 +13,36 @@ public static partial class NodeDecisions
     /// What comes before the stop of a switchover where poolers are known: their clients end their transactions, and wait. Null when that is done, or there is
     /// nobody to wait for. Nothing is stopped before, so that a client that does not come to its end in time costs the switchover, and nobody an error.
     /// </summary>
-    private static Decision? HoldClients(NodeView view, HandoverRequest request, NodeName candidate)
+    private static Decision? HoldClients(NodeView view, HandoverRequest request, NodeName candidate) => HoldsClients(view, request)
+        ? HoldClients(view, request.RequestIndex, $"switching over to {candidate}", problem => new Propose(new ClearHandover(request.RequestIndex, problem)))
+        : null;
+
+    /// <summary>The same for any request that stops the primary. <paramref name="giveUp"/> refuses the request.</summary>
+    private static Decision? HoldClients(NodeView view, long requestIndex, string purpose, Func<string, Effect> giveUp)
     {
-        if (!HoldsClients(view, request)) return null;
         ClientHold? hold = view.State.HeldClients;
-        bool isOurs = hold?.RequestIndex == request.RequestIndex;
+        bool isOurs = hold?.RequestIndex == requestIndex;
         if (hold is not null && !isOurs && !ClientRules.IsOverdue(view))
             return Decision.Wait(NodeRule.SwitchoverClientsReturn,
                 $"waiting for the poolers {string.Join(", ", hold.Poolers)} to resume after the previous switchover");
         PoolerWork work = view.Poolers;
-        if (work.PreparedFor != request.RequestIndex)
+        if (work.PreparedFor != requestIndex)
             return Decision.Do(NodeRule.SwitchoverPrepare,
-                $"switching over to {candidate}: running a checkpoint and checking the poolers; clients are still served",
-                new PreparePoolers(request.RequestIndex));
+                $"{purpose}: running a checkpoint and checking the poolers; clients are still served",
+                new PreparePoolers(requestIndex));
         string problem = work.Problem.Length > 0 ? work.Problem
             : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are configured, but a switchover supports at most {ClientLifecycle.Capacity}"
             : "";
-        if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, new Propose(new ClearHandover(request.RequestIndex, problem)));
+        if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, giveUp(problem));
         if (work.Ready.IsEmpty) return null;
         // An agent that was started again in the meantime asked them anew, and one that did not answer then may do so now.
         if (!isOurs || !work.Ready.All(pooler => hold!.Poolers.Contains(ApplyContext.Brief(pooler))))
-            return Decision.Do(NodeRule.SwitchoverHoldClients, $"switching over to {candidate}: recording which poolers will be paused",
-                new Propose(new HoldClients(view.Self, request.RequestIndex, Held(view, hold), [.. work.Routes.Take(ClientLifecycle.Capacity)])));
+            return Decision.Do(NodeRule.SwitchoverHoldClients, $"{purpose}: recording which poolers will be paused",
+                new Propose(new HoldClients(view.Self, requestIndex, Held(view, hold), [.. work.Routes.Take(ClientLifecycle.Capacity)])));
         ImmutableArray<string> asked = hold!.Poolers.RemoveAll(pooler => !work.Ready.Contains(pooler));
         return work.PausedFor == hold.Index
             ? null
-            : Decision.Do(NodeRule.SwitchoverPausePoolers, $"switching over to {candidate}: pausing the poolers {string.Join(", ", asked)} and waiting for open transactions to finish",
+            : Decision.Do(NodeRule.SwitchoverPausePoolers, $"{purpose}: pausing the poolers {string.Join(", ", asked)} and waiting for open transactions to finish",
                 new PausePoolers(hold with { Poolers = asked }));
     }
 

@@ -44,12 +44,25 @@ public static partial class NodeDecisions
 
     private static Decision RequestedRestart(NodeView view)
     {
+        if (view.RequestedBy is { } task) return RestartForOperation(view, task);
         string? refusal = WhyNoRestart(view) ?? (view.Restored is { } data ? RestoreRules.WhyNotTaken(view.State, view.Self, view.UnixNowMs, data) : null);
         if (refusal is { } reason) return Decision.Do(NodeRule.OperatorRestartRefused, reason, new RefuseRequest(reason));
         return view.Restored is { } restored
             ? Decision.Do(NodeRule.OperatorRestore, $"an operator accepted the restored data; restarting PostgreSQL with that data on timeline {restored.Timeline}",
                 new RunAction(new RestartAction(view.State.Lease!.Epoch, null) { TimeoutMs = view.RequestTimeoutMs, TakesRestored = true }))
             : Restart(view, NodeRule.OperatorRestart, "an operator requested a restart", view.RequestTimeoutMs);
+    }
+
+    private static Decision RestartForOperation(NodeView view, MemberTask task)
+    {
+        string purpose = $"restarting PostgreSQL for operation {view.State.Operation!.Id}";
+        bool leads = view.State.Leader == view.Self;
+        // A failover may have come between the planner's decision and this one.
+        if ((leads == (task.Kind == TaskKind.RestartLeader) ? WhyNoRestart(view) : "the leader changed before the restart") is { } reason)
+            return Decision.Do(NodeRule.OperatorRestartRefused, reason, new RefuseRequest(reason));
+        bool holdsClients = leads && !view.Traits.Poolers.IsEmpty && !view.State.IsStandbyCluster;
+        return (holdsClients ? HoldClients(view, task.Index, purpose, static problem => new RefuseRequest(problem)) : null)
+            ?? Restart(view, NodeRule.OperatorRestart, purpose, null);
     }
 
     /// <summary>

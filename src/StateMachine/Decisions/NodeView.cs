@@ -117,6 +117,8 @@ public sealed record NodeView
     public long FormerLeaseAtMs { get; init; }
     /// <summary>An operator's request to this node.</summary>
     public NodeRequest Request { get; init; }
+    /// <summary>The task of the running operation from which <see cref="Request"/> comes; null for a direct request.</summary>
+    public MemberTask? RequestedBy { get; init; }
     /// <summary>How long the requested restart may take to start PostgreSQL, in milliseconds; null for the configured time.</summary>
     public long? RequestTimeoutMs { get; init; }
     /// <summary>The restored data with which the requested restart is to come back; null for the data that are there.</summary>

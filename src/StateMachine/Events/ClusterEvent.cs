@@ -68,6 +68,9 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(ClientsResumed), "clients_resumed")]
 [JsonDerivedType(typeof(CommitsBlocked), "commits_blocked")]
 [JsonDerivedType(typeof(CommitsUnblocked), "commits_unblocked")]
+[JsonDerivedType(typeof(OperationStarted), "operation_started")]
+[JsonDerivedType(typeof(OperationAdvanced), "operation_advanced")]
+[JsonDerivedType(typeof(OperationEnded), "operation_ended")]
 public abstract record ClusterEvent;
 
 /// <summary>A node claimed the right to create the cluster.</summary>

@@ -54,8 +54,8 @@ public static class ClientLifecycle
                     : new(OutcomeCode.FeatureLevel, Why.HoldsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.ClientsHeldLevel))),
                 Guard.For<HoldClients>("the primary sent the command", static (asked, c) =>
                     asked.State.Leadership is Led led && led.Lease.Holder == c.Node ? null : new(OutcomeCode.NotHolder, Why.NotPrimary.Of(c.Node))),
-                Guard.For<HoldClients>("the switchover is in progress", static (asked, c) =>
-                    asked.State.Handover is { Kind: HandoverKind.Switchover } request && request.RequestIndex == c.RequestIndex
+                Guard.For<HoldClients>("the switchover or the primary's restart is in progress", static (asked, c) =>
+                    asked.State.Handover?.Kind != HandoverKind.Failover && asked.State.InterruptsPrimary(c.RequestIndex)
                         ? null
                         : new(OutcomeCode.StaleVersion, Why.NoSwitchover.Of(c.RequestIndex))),
                 Guard.For<HoldClients>("the command names 1 to 100 poolers", static (_, c) =>

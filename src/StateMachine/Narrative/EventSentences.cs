@@ -54,6 +54,10 @@ public static class EventSentences
         HandoverCleared e => $"the switchover or failover request was closed: {e.Reason}",
         RestartScheduled e => $"a restart of {e.Node} was scheduled for {e.Restart.AtText}",
         RestartCleared e => $"the scheduled restart of {e.Node} was cleared: {e.Reason}",
+        OperationStarted e => $"operation {e.Operation} ({e.Kind}) started with the step {e.Step}{(e.Node is { } node ? $" on {node}" : "")}",
+        OperationAdvanced e => $"operation {e.Operation} ({e.Kind}) began the step {e.Step}{(e.Node is { } node ? $" on {node}" : "")}",
+        OperationEnded e => $"operation {e.Operation} ({e.Kind}) {(e.Status == OperationStatus.Cancelled ? "was " : "")}{e.Status.ToString().ToLowerInvariant()}: "
+            + e.Reason.TrimEnd('.'),
         SyncStateChanged e => SetChanged(e),
         CommitsBlocked e => $"commits on {e.Node} became blocked at {TimeText.Utc(e.SinceUnixMs)}, because no synchronous standby was available; "
             + "to unblock commits, start a standby or turn synchronous_mode_strict off",
@@ -124,6 +128,7 @@ public static class EventSentences
         SyncReason.Silent => "its agent stopped reporting",
         SyncReason.Stopped => "PostgreSQL was not running as a standby",
         SyncReason.Maintenance => "put into node maintenance",
+        SyncReason.Drained => "drained for a rolling restart",
         SyncReason.Fenced => "manually fenced",
         SyncReason.CannotLead => "replaced by a standby that was eligible for failover",
         SyncReason.AmbiguousName => "several connections used its name as application_name",

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -33,9 +34,12 @@ public sealed partial class NodeCore
             ImmutableArray<RaftLeaderDuty> duties =
                 RaftLeaderDuties.Decide(self, view.State, seen.Clock, view.NowMs, seen.StartedMs, view.Promise, view.UnixNowMs, view.Lease, seen.Disconnected);
             foreach (RaftLeaderDuty duty in duties) outbox.Post(duty.Command);
+            if (view is { StateIsCurrent: true, State.Operation: not null } && !seen.UnderWay.Any(static command => command is AdvanceOperation or EndOperation)
+                && OperationRules.Due(new(view.State, view.UnixNowMs)) is { } move) outbox.Post(move);
         }
         Decision decision = NodeDecisions.Decide(view);
         (ImmutableArray<Effect> effects, bool adopts) = PostDecided(outbox, view, decision.Effects);
+        if (!isRefused) effects = KeepTask(outbox, seen, view, decision, effects);
         if (hasPostgres && !isRefused) effects = KeepSynchronous(outbox, seen, view, decision, effects);
         if (hasPostgres && ClientRules.Due(view) is { IsEmpty: false } waiting) effects = effects.Add(new ResumePoolers(view.State.HeldClients!, waiting));
         if (!isRefused && view.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs)) effects = effects.Add(new ForgetFence(told));
@@ -67,7 +71,8 @@ public sealed partial class NodeCore
             View = view,
             IsRegistered = isRegistered,
             LooksAgain = hasPostgres
-                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)),
+                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)
+                    || (next.Task is { IsOpen: true, Task.Kind: TaskKind.Verify } && view.NowMs - seen.LookedMs >= OperationRules.LookMs)),
             TriesUpstream = next.Source.IsDue,
             WakeAtMs = wakeAtMs,
             Proven = proven,
@@ -118,6 +123,18 @@ public sealed partial class NodeCore
         outbox.State = outbox.State with { Failsafe = outbox.State.Failsafe with { AskedAtMs = view.NowMs } };
         // The clock of this turn precedes the first question, as lease rule 1 demands.
         return new(round, view.NowMs);
+    }
+
+    /// <summary>Works on the member's task in the running operation, and reports its progress.</summary>
+    private static ImmutableArray<Effect> KeepTask(Outbox outbox, Observed seen, NodeView view, Decision decision, ImmutableArray<Effect> effects)
+    {
+        if (outbox.State.Task is not { IsOpen: true } known) return effects;
+        (TaskTracker task, Effect? beside) = known.After(decision, view);
+        outbox.State = outbox.State with { Task = task };
+        if (!seen.UnderWay.Any(static command => command is ReportTask) && task.Report(view, seen) is { } report) outbox.Post(report);
+        // The refusal of a task goes to the log. The driver would apply it to a direct request.
+        if (view.RequestedBy is not null) effects = effects.RemoveAll(static effect => effect is RefuseRequest);
+        return beside is null || effects.Contains(beside) ? effects : effects.Add(beside);
     }
 
     /// <summary>Adds the next step of synchronous replication, beside whatever else is done.</summary>
@@ -200,6 +217,8 @@ public sealed partial class NodeCore
         if (PledgeRules.NextCheckMs(view) is { } check) At(check);
         if (next.RemoteOutage is not null || next.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);
         if (ClientRules.NextMs(view) is { } clients) At(clients);
+        if (next.Task is { IsOpen: true, Task.State: TaskState.Pending }) At(now + OperationRules.LookMs);
+        if (seen.LeadsGroup && state.Operation is not null) At(now + OperationRules.PlanMs);
         if (next.Lease.IsInDoubt) At(now + DoubtIntervalMs);
         if (next.Lease.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);
         AtUnix(state.Handover?.ScheduledAtUnixMs);

@@ -46,8 +46,9 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
     /// <summary>First half of a turn: what the node knows after a look at the world. <see cref="Decide"/> looks at nothing else.</summary>
     public NodeView See(Observed seen)
     {
-        NodeView world = seen.World;
         NodeState known = state;
+        TaskTracker? task = TaskTracker.Observe(known.Task, seen.World, known.Configuration.Version == seen.World.State.Config.Version);
+        NodeView world = task?.Ask(seen.World) ?? seen.World;
         KnownUpstream? confirmed = UpstreamCheck.Confirm(known.Upstream, seen);
         if (confirmed != known.Upstream) state = known = known with { Upstream = confirmed };
         ServerView server = world.Server is StandbyServer standby && (known.Upstream is not null || seen.Sender is not null)
@@ -60,6 +61,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
         state = known = known with
         {
             Lease = lease,
+            Task = task,
             Clocks = seen.Clocks is { } read ? known.Clocks.Observe(read.BootMs, read.UnixMs) : known.Clocks,
             SeenMs = world.NowMs,
             LookedMs = seen.LookedMs,

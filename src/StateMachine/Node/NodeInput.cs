@@ -46,6 +46,8 @@ public sealed record Observed : NodeInput
     public bool IsReaching { get; init; }
     /// <summary>Commands that were proposed and whose end is not known: no second copy of one is proposed.</summary>
     public required IReadOnlySet<Command> UnderWay { get; init; }
+    /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>
+    public string? RejectedSettings { get; init; }
     /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
     public SenderAddress? Sender { get; init; }
 }

@@ -30,7 +30,8 @@ internal static class NodeReport
             : world.Report;
         ProblemList urgent = Urgent(world, server, known);
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
-        ProblemList lasting = ProblemList.Of([.. world.Report.Problems.Items, known.Stream?.Problem(world), Watchdog(world), known.Wait?.Problem(world)]);
+        ProblemList lasting = ProblemList.Of(
+            [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Stream?.Problem(world), Watchdog(world), known.Wait?.Problem(world)]);
         return world.Report with
         {
             Host = place.Host,

@@ -89,6 +89,9 @@ public sealed record NodeState
     /// <summary>Since when this replica gets no WAL from a running upstream; null while it does.</summary>
     public StreamTracker? Stream { get; init; }
 
+    /// <summary>The member's latest task in an operation; null before the first.</summary>
+    public TaskTracker? Task { get; init; }
+
     /// <summary>The wait that is reported when it lasts; null when there is none.</summary>
     public WaitTracker? Wait { get; init; }
     /// <summary>What became of arming and mark at the last look.</summary>
@@ -105,6 +108,7 @@ public sealed record NodeState
     internal NodeState After(ActionResult ended) => this with
     {
         LastAction = ended,
+        Task = Task?.After(ended),
         Attempts = Attempts.Observe(ended),
         // The slots went with the data, and where their consumers were says nothing about new ones.
         Slots = ended is { Kind: ActionKind.Rewind or ActionKind.Clone, Succeeded: true } ? SlotWatch.None : Slots,
@@ -130,6 +134,7 @@ public sealed record NodeState
     /// <summary>Takes note of an action that begins.</summary>
     internal NodeState Before(NodeAction action) => this with
     {
+        Task = Task?.Before(action),
         PromotionOrdered = PromotionOrdered || action is PromoteAction,
         StartTimeoutMs = action switch
         {

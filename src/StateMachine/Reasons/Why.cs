@@ -284,6 +284,17 @@ internal static class Why
     public static readonly With<NodeName> TopologyWithoutHolder = new("failsafe.no-holder",
         "The failsafe topology must include the leader {0}.");
 
+    // Operations
+    public static readonly With<int, int> OperationsLater = new("operation.later",
+        "Operations need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+    public static readonly With<long, string> OperationRuns = new("operation.running",
+        "Operation {0} ({1}) is running. Wait for it with 'patroni-raft operation wait {0}', or cancel it with 'patroni-raft operation cancel {0}'.");
+    public static readonly Plain NoOperation = new("operation.none", "No operation is running.");
+    public static readonly With<long, long, long> OtherOperation = new("operation.other-version", "Operation {0} is at version {1}, not {2}.");
+    public static readonly With<int> OperationTooLarge = new("operation.too-large", "The parameters of an operation may have at most {0} characters.");
+    public static readonly Plain OperationNotEnded = new("operation.not-ended", "An operation cannot end with the status 'running'.");
+    public static readonly With<NodeName, long> NoTask = new("operation.no-task", "The task {1} of {0} is over, or its state is already recorded.");
+
     /// <summary>The sentence of every code.</summary>
     public static IReadOnlyDictionary<string, string> Sentences => sentences;
 

@@ -80,6 +80,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<PendingPromotion>? PendingPromotions { get; init; }
 
+    /// <summary>The newest operations, oldest first. Null before the first, and left out of snapshots then, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<Operation>? Operations { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>
@@ -96,6 +100,9 @@ public sealed record ClusterState
 
     /// <summary>The holder of leadership, or null.</summary>
     [JsonIgnore] public NodeName? Leader => Leadership.HeldLease?.Holder;
+
+    /// <summary>The running operation, or null.</summary>
+    [JsonIgnore] public Operation? Operation => Operations is [.., { Status: OperationStatus.Running } running] ? running : null;
 
     /// <summary>The open election, or null.</summary>
     [JsonIgnore] public Vacancy? Vacancy => (Leadership as Vacant)?.Vacancy;
@@ -126,6 +133,13 @@ public sealed record ClusterState
             if (promotion.Epoch == epoch && promotion.Timeline > above) return true;
         return false;
     }
+
+    /// <summary>Whether the running operation keeps clients and synchronous commits away from a replica.</summary>
+    public bool IsDrained(NodeName node) => Operation?.Step is { Drains: true } step && step.Node == node && Leader != node;
+
+    /// <summary>Whether a switchover, or an operation's restart of the primary, is requested under that Raft log index.</summary>
+    public bool InterruptsPrimary(long requestIndex) => Handover?.RequestIndex == requestIndex
+        || Operation?.Step.Tasks.Any(task => task is { Kind: TaskKind.RestartLeader, IsOpen: true } && task.Index == requestIndex) == true;
 
     /// <summary>Whether a node is registered as a non-voter.</summary>
     public bool IsNonVoter(NodeName node) => Peers.TryGetValue(node, out Peer? peer) && peer.IsNonVoter;

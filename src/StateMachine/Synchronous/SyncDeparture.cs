@@ -35,6 +35,8 @@ public enum SyncReason
     Promotion,
     /// <summary>It is no member of the cluster any more.</summary>
     Removed,
+    /// <summary>A rolling restart is about to restart it, or waits for it to catch up. From feature level 7 on.</summary>
+    Drained,
 }
 
 /// <summary>A standby that leaves the synchronous set.</summary>

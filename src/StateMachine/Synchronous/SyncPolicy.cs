@@ -69,6 +69,7 @@ public static class SyncPolicy
         }
         // Commits do not wait for a node that people work on, unless there is no other: nobody could take over then without losing some of them.
         if (able.Exists(static one => one.Member.Maintenance is null)) Drop(SyncReason.Maintenance, static one => one.Member.Maintenance is not null);
+        if (able.Exists(one => !state.IsDrained(one.Member.Name))) Drop(SyncReason.Drained, one => state.IsDrained(one.Member.Name));
         // Who holds up commits, or did so a short while ago, is left out when enough others are there that could take over. Else a slow standby is better than
         // none. In quorum mode commits do not wait for it then, so a member stays one: who goes on confirming nothing counts as gone in time (IsLost).
         for (int least = StandbyPulse.Silent; least > 0; least--)

@@ -1,0 +1,50 @@
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Operations;
+
+/// <summary>Questions about members that several planners ask.</summary>
+internal static class MemberProgress
+{
+    /// <summary>Why a member does not run in its role and receive WAL, or null.</summary>
+    public static string? WhyUnhealthy(ClusterState state, Member member)
+    {
+        MemberReport report = member.Report;
+        if (member.Presence != MemberPresence.Alive) return $"the agent of {member.Name} is not reporting";
+        if (report.State != PostgresState.Running) return $"PostgreSQL on {member.Name} is not running";
+        if (member.Name == state.Leader) return report.Role is PostgresRole.Primary or PostgresRole.StandbyLeader ? null : $"{member.Name} is not promoted yet";
+        bool receives = report.ReplicationState == "streaming" || (MemberTags.Of(report).NoStream && report.ReplicationState.Length > 0);
+        return receives ? null : $"{member.Name} is not streaming";
+    }
+
+    /// <summary>What a member reports about its work or its trouble, in parentheses; empty if there is nothing.</summary>
+    public static string Detail(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) switch
+    {
+        { Presence: not MemberPresence.Alive } => " (its agent is not reporting)",
+        { Report.ActionProgress: { Length: > 0 } progress } => $" ({progress})",
+        { Report.Note: { Length: > 0 } note } => $" ({note})",
+        _ => "",
+    };
+
+    /// <summary>The failure of a task or the wait for one; null when all tasks of the step are done.</summary>
+    public static OperationMove? AwaitTasks(OperationStep step, ClusterState state)
+    {
+        if (step.Tasks.FirstOrDefault(static task => task.State == TaskState.Failed) is { } failed) return new OperationMove.Fail($"{failed.Node}: {failed.Reason}");
+        return step.Tasks.FirstOrDefault(task => task.IsOpen && state.Members.ContainsKey(task.Node)) is { } open ? Await(open, state) : null;
+    }
+
+    public static OperationMove Await(MemberTask task, ClusterState state)
+    {
+        string work = task switch
+        {
+            { Kind: TaskKind.Verify, Position.IsValid: true } => $"replay WAL up to {task.Position}",
+            { Kind: TaskKind.Verify } => "run with the current configuration",
+            { Kind: TaskKind.CheckRemote } => "check the remote primary",
+            { Reclones: true, State: TaskState.Pending } => "stop PostgreSQL and remove its data",
+            { Reclones: true } => "finish its clone",
+            _ => "restart PostgreSQL",
+        };
+        return new OperationMove.Wait($"{task.Node} to {work}{Detail(state, task.Node)}");
+    }
+}

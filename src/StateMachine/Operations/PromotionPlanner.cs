@@ -1,0 +1,101 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using static Patroni.Raft.StateMachine.Operations.OperationMove;
+
+namespace Patroni.Raft.StateMachine.Operations;
+
+/// <summary>The parameters of a standby cluster's promotion.</summary>
+/// <param name="Token">The token of the demoted cluster, whose WAL must arrive first; null to promote at once.</param>
+/// <param name="Force">Without a token: promote although the remote primary accepts writes or has more WAL.</param>
+/// <param name="Timeout">How long each step may take, in seconds.</param>
+public sealed record PromotionParameters(string? Token = null, bool Force = false, double Timeout = 300)
+{
+    /// <summary>The kind of the operation.</summary>
+    public const string Kind = "promote-cluster";
+}
+
+/// <summary>Promotes a standby cluster, after the last WAL of the demoted cluster if a token names it.</summary>
+internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>(OperationParameters.Default.PromotionParameters)
+{
+    private const string CatchUp = "catch-up", CheckRemote = "check-remote", Promote = "promote";
+
+    public override string Kind => PromotionParameters.Kind;
+
+    public static PatchConfig LeaveRemote(ClusterState state) => new("""{"standby_cluster":null}""", state.Config.Version);
+
+    public override bool YieldsTo(string kind, Operation operation) => kind is DemotionParameters.Kind or PromotionParameters.Kind;
+
+    protected override OperationPlan Plan(PromotionParameters parameters, PlanInput input)
+    {
+        ClusterState state = input.State;
+        if (CheckTimeout(parameters.Timeout) is { } invalid) return invalid;
+        DemotionToken? token = parameters.Token is { } text ? DemotionToken.Parse(text) : null;
+        if (parameters.Token is not null && token is null) return Invalid(PromotionRules.NoToken(parameters.Token));
+        if (state.Leader is not { } leader) return NotReady("Cluster has no leader, promotion is not possible");
+        if (IsPromoted(state)) return NotReady("Cluster is already in the required state");
+        // With a token, the leader checks the remote primary again right before the promotion.
+        PromotionRisk? risk = token is not null && input.Site is null ? null : PromotionRules.WhatIsLost(input.Site, token is not null);
+        if (risk is not null && (token is not null || !parameters.Force)) return NotReady($"{risk}. Nothing was changed");
+        var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };
+        if (token is null)
+        {
+            return new OperationPlan.Ready(step, [$"Promote {leader}"])
+            { With = LeaveRemote(state), Warnings = risk is null ? [] : [$"{risk.Sentence}. Promoting anyway because of --force"] };
+        }
+        if (PromotionRules.WhyUnusable(token, input.Site ?? Reported(state, leader)) is { } unusable) return NotReady($"{unusable}. Nothing was changed");
+        ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => new MemberTask(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) })];
+        return new OperationPlan.Ready(step with { Name = CatchUp, Tasks = tasks },
+            [$"Wait until the members have the WAL up to {token.ShutdownLsn}", "Check that the remote primary accepts no writes", $"Promote {leader}"]);
+    }
+
+    protected override OperationMove Next(Operation operation, PromotionParameters parameters, PlanInput input)
+    {
+        (ClusterState state, OperationStep step) = (input.State, operation.Step);
+        if (IsPromoted(state)) return new Succeed($"{state.Leader} is the primary");
+        if (state.Leader is not { } leader) return new Wait("the cluster to have a leader");
+        if (step.Name == Promote)
+        {
+            return state.Config.Settings.IsStandbyCluster
+                ? new Fail("standby_cluster was set again in the dynamic configuration")
+                : new Wait($"{leader} to become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}");
+        }
+        if (DemotionToken.Parse(parameters.Token ?? "") is not { } token) return new Fail(PromotionRules.NoToken(parameters.Token ?? ""));
+        SiteFacts site = Reported(state, leader);
+        if (PromotionRules.WhyUnusable(token, site) is { } unusable) return new Fail(unusable);
+        if (site.Timeline < token.Timeline || site.Received <= token.ShutdownLsn)
+            return new Wait($"{leader} to receive WAL past {token.ShutdownLsn} on timeline {token.Timeline} (it has {site.Received}); check the replication");
+        // Another member may have to be promoted if the leader fails right now.
+        if (state.Members.Values.FirstOrDefault(member => CouldLead(member) && member.Report.ReachedLsn <= token.ShutdownLsn) is { } behind)
+            return new Wait($"{behind.Name} to receive WAL past {token.ShutdownLsn} (it has {behind.Report.ReachedLsn}); {leader} has all WAL");
+        if (step.TaskOf(leader) is not { } task)
+        {
+            // The leader changed after the step began.
+            return new Advance(step with { Name = CatchUp, Node = leader, Tasks = [new(leader, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) }] });
+        }
+        if (task.IsOpen) return MemberProgress.Await(task, state);
+        if (task.State == TaskState.Failed) return new Fail($"{leader}: {task.Reason}");
+        return step.Name == CatchUp
+            ? new Advance(step with { Name = CheckRemote, Node = leader, Tasks = [new(leader, TaskKind.CheckRemote)] })
+            : new Advance(step with { Name = Promote, Node = leader, Tasks = [] }, LeaveRemote(state));
+    }
+
+    public override OperationUndo Undo(Operation operation, ClusterState state) => new(state.Config.Settings.IsStandbyCluster
+        ? operation.Step.Name == Promote ? "" : "Nothing was changed."
+        : "The configuration was changed, so the leader is promoted as soon as it can be. Check 'list' and the leader's agent log.");
+
+    private static bool CouldLead(Member member) =>
+        member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running } && MemberTags.Of(member.Report).FailoverPriority > 0;
+
+    private static SiteFacts Reported(ClusterState state, NodeName leader)
+    {
+        MemberReport report = state.Members.GetValueOrDefault(leader)?.Report ?? new();
+        return new(leader.Value, state.SystemIdentifier, report.Timeline, report.ReachedLsn);
+    }
+
+    private static bool IsPromoted(ClusterState state) =>
+        state is { Following: null, Leadership: Led led }
+        && state.Members.GetValueOrDefault(led.Lease.Holder)?.Report is { Role: PostgresRole.Primary, State: PostgresState.Running };
+}

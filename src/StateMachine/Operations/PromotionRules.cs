@@ -1,0 +1,80 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Operations;
+
+/// <summary>The positions of a standby leader and of its remote primary.</summary>
+/// <param name="Leader">The standby leader.</param>
+/// <param name="SystemIdentifier">The cluster's system identifier.</param>
+/// <param name="Timeline">The leader's timeline.</param>
+/// <param name="Received">The end of its WAL.</param>
+public sealed record SiteFacts(string Leader, ulong SystemIdentifier, TimelineId Timeline, Lsn Received)
+{
+    /// <summary>The remote server of the same system that answered; null if none did.</summary>
+    public (string Address, Lsn Position, bool IsWritable)? Remote { get; init; }
+
+    /// <summary>The error of a remote server that runs but did not tell its role; empty if there is none.</summary>
+    public string Refusal { get; init; } = "";
+}
+
+/// <summary>Why a promotion would lose data.</summary>
+/// <param name="Sentence">The cause.</param>
+/// <param name="Advice">The next step.</param>
+public sealed record PromotionRisk(string Sentence, string Advice)
+{
+    /// <inheritdoc/>
+    public override string ToString() => $"{Sentence}. {Advice}";
+}
+
+/// <summary>Whether a standby cluster can be promoted without split brain and without data loss.</summary>
+public static class PromotionRules
+{
+    /// <summary>The refusal of a text that is no demotion token.</summary>
+    public static string NoToken(string text) =>
+        $"'{text}' is not a valid token. Use the token that demote-cluster printed, such as 7711060563153238640:3:0/5000028";
+
+    /// <summary>What the remote cluster has, or will write, that a promotion now loses; null if nothing is known.</summary>
+    public static PromotionRisk? WhatIsLost(SiteFacts? site, bool hasToken)
+    {
+        if (site is null)
+        {
+            return new("The standby leader did not report whether the remote primary still accepts writes",
+                "Try again, or use --force if you are sure that the remote primary is stopped");
+        }
+        if (!hasToken && site.Refusal.Length > 0)
+        {
+            return new($"A remote server is running and may still accept writes. Its status query failed ({site.Refusal})",
+                "Try again, or use --force if you are sure that the server accepts no writes");
+        }
+        if (site.Remote is not { } remote) return null;
+        long behind = Lsn.Lag(site.Received, remote.Position);
+        if (remote.IsWritable)
+        {
+            return new($"The remote primary {remote.Address} still accepts writes. A promotion causes split brain, "
+                + $"and loses {behind} bytes of WAL and all later writes on that server",
+                hasToken
+                    ? "The demotion that produced this token was undone. Run demote-cluster again and pass the new token. "
+                        + "Alternatively, use --force without --token and stop the remote primary"
+                    : "Run demote-cluster on the remote cluster and pass its token with --token. Alternatively, use --force and stop the remote primary");
+        }
+        return behind > 0 && !hasToken
+            ? new($"{remote.Address} has {behind} bytes of WAL that this cluster has not received",
+                "To wait for this WAL, pass the token from demote-cluster with --token. To accept the data loss, use --force")
+            : null;
+    }
+
+    /// <summary>Why the standby leader can never end where the token says, or null.</summary>
+    public static string? WhyUnusable(DemotionToken token, SiteFacts site)
+    {
+        if (site.SystemIdentifier != token.SystemIdentifier)
+            return $"The token belongs to another cluster: its system identifier is {token.SystemIdentifier}, not {site.SystemIdentifier}";
+        if (site.Timeline > token.Timeline)
+        {
+            return $"The token is outdated: it is for timeline {token.Timeline}, but this cluster is on timeline {site.Timeline}. "
+                + "Use the token of the latest demotion";
+        }
+        return token.IsExceededBy(site.Timeline, site.Received)
+            ? $"{site.Leader} has WAL up to {site.Received} on timeline {site.Timeline}, beyond the token's position {token.ShutdownLsn}. "
+                + "Use the token of the latest demotion. If this is the latest token, this cluster has diverged from the remote cluster and must be re-created"
+            : null;
+    }
+}
