@@ -1,5 +1,8 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -21,46 +24,40 @@ internal static class ClusterDocument
     /// <summary>The state of the other members on a node that has had no quorum for a ttl.</summary>
     private const string Unknown = "unknown";
 
-    public static void Write(PythonJsonWriter writer, NodeSnapshot snapshot)
+    public static ClusterResponse Build(NodeSnapshot snapshot)
     {
         ClusterState state = snapshot.State;
-        writer.BeginObject();
-        writer.Key("members").BeginArray();
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
-        foreach (Member member in state.Members.Values)
-        {
-            WriteMember(writer, snapshot, member, leaderLsn);
-        }
-        writer.EndArray();
-        if (state.Settings.Pause) writer.Key("pause").Boolean(true);
-        if (state.Handover is { ScheduledAtText: { } at } request)
-        {
-            writer.Key("scheduled_switchover").BeginObject();
-            writer.Key("at").Text(at);
-            if (request.Leader is { } from) writer.Key("from").Text(from.Value);
-            if (request.Candidate is { } to) writer.Key("to").Text(to.Value);
-            writer.EndObject();
-        }
-        writer.Key("scope").Text(snapshot.Scope);
-        WriteWarnings(writer, state);
-        writer.EndObject();
+        var warnings = Omitted.IfEmpty(
+            from member in state.Members.Values
+            from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
+            group member.Name.Value by code into members
+            select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members]));
+        return new(
+            Members: [.. state.Members.Values.Select(member => BuildMember(snapshot, member, leaderLsn))],
+            Pause: Omitted.IfFalse(state.Settings.Pause),
+            ScheduledSwitchover: state.Handover is { ScheduledAtText: { } at } request
+                ? new(at, request.Leader?.Value, request.Candidate?.Value)
+                : null,
+            Scope: snapshot.Scope,
+            Raft: warnings is null ? null : new(warnings));
     }
 
-    private static void WriteWarnings(PythonJsonWriter writer, ClusterState state)
+    /// <summary>Patroni writes a known lag before its position, and an unknown lag after its position.</summary>
+    public static byte[] ToBytes(ClusterResponse cluster)
     {
-        var warnings = (from member in state.Members.Values
-                        from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
-                        group member.Name.Value by code).ToList();
-        if (warnings.Count == 0) return;
-        writer.Key("raft").BeginObject().Key("warnings").BeginArray();
-        foreach (var members in warnings)
+        JsonNode document = JsonSerializer.SerializeToNode(cluster, ApiJson.Writer<ClusterResponse>())!;
+        foreach (JsonObject member in document["members"]!.AsArray().OfType<JsonObject>())
         {
-            writer.BeginObject().Key("code").Text(members.Key).Key("message").Text(SecurityWarnings.Message(members.Key));
-            writer.Key("members").BeginArray();
-            foreach (string name in members) writer.Text(name);
-            writer.EndArray().EndObject();
+            foreach (string key in (string[])["receive_lag", "replay_lag", "lag"])
+            {
+                if (member[key] is not { } lag || lag.GetValueKind() != JsonValueKind.String) continue;
+                int index = member.IndexOf(key);
+                member.RemoveAt(index);
+                member.Insert(index + 1, key, lag);
+            }
         }
-        writer.EndArray().EndObject();
+        return PythonJsonWriter.Format(document.ToJsonString());
     }
 
     /// <summary>A member's role as lists show it.</summary>
@@ -73,7 +70,7 @@ internal static class ClusterDocument
         return settings.SynchronousMode == SynchronousMode.Quorum ? "quorum_standby" : "sync_standby";
     }
 
-    private static void WriteMember(PythonJsonWriter writer, NodeSnapshot snapshot, Member member, Lsn leaderLsn)
+    private static ClusterMember BuildMember(NodeSnapshot snapshot, Member member, Lsn leaderLsn)
     {
         ClusterState state = snapshot.State;
         bool isOwn = member.Name == snapshot.Self && IsolatedView.Applies(snapshot);
@@ -98,62 +95,37 @@ internal static class ClusterDocument
             && Succession.Problem(state, snapshot.LastTurnMs - snapshot.LeaseAtMs) is { } overdue)
             problems = ProblemList.Of([overdue, .. problems.Items]);
         string role = RoleOf(state, leader, member);
-        writer.BeginObject();
-        writer.Key("name").Text(member.Name.Value);
-        writer.Key("role").Text(role);
-        writer.Key("state").Text(silence ?? (role != "leader" && report.ReplicationState.Length > 0 ? report.ReplicationState : PostgresText.Of(report.State)));
-        writer.Key("api_url").Text(report.ApiUrl);
-        if (report.Host.Length > 0)
-        {
-            writer.Key("host").Text(report.Host);
-            if (report.Port != 0) writer.Key("port").Number(report.Port);
-        }
         // Of what is stopped, too: check_patroni reads it of every replica that it complains about, and fails without it.
-        if (report.Timeline.IsKnown
-            && (silence is not null
-                || report.State is PostgresState.Running or PostgresState.Stopped or PostgresState.Crashed or PostgresState.StartFailed))
-            writer.Key("timeline").Number(report.Timeline.Value);
-        if (report.PendingRestartJson.Length > 0)
-        {
-            writer.Key("pending_restart").Boolean(true);
-            writer.Key("pending_restart_reason").Raw(report.PendingRestartJson);
-        }
-        if (member.ScheduledRestart is { } restart) RestartDocument.Write(writer.Key("scheduled_restart"), restart, withPostmaster: true);
-        if (MemberTags.OwnJson(report.TagsJson) is { Length: > 2 } tags) writer.Key("tags").Raw(tags);
-        if (MemberTags.Of(report).Site is { } site) writer.Key("site").Text(site);
-        if (silence is null && MemberTags.Of(report).Vip is { } vip) writer.Key("vip").Text(vip);
-        if (member.Name != leader)
-        {
-            WriteLag(writer, "receive_lsn", "receive_lag", report.ReceiveLsn, leaderLsn);
-            WriteLag(writer, "replay_lsn", "replay_lag", report.ReplayLsn, leaderLsn);
-            WriteLag(writer, "lsn", "lag", report.ReachedLsn, leaderLsn);
-        }
+        bool hasTimeline = report.Timeline.IsKnown && (silence is not null
+            || report.State is PostgresState.Running or PostgresState.Stopped or PostgresState.Crashed or PostgresState.StartFailed);
         bool isNonVoter = state.IsNonVoter(member.Name);
-        if (report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter)
-        {
-            writer.Key("raft").BeginObject();
-            if (isNonVoter) writer.Key("voter").Boolean(false);
-            if (absentSince is { } since) writer.Key("absent_since").Text(PythonTime.IsoFormat(since));
-            if (report.ActionProgress.Length > 0) writer.Key("job").Text(report.ActionProgress);
-            if (report.Note.Length > 0) writer.Key("note").Text(report.Note);
-            ProblemsDocument.Write(writer, problems);
-            ModeDocument.Write(writer, member);
-            writer.EndObject();
-        }
-        writer.EndObject();
-    }
-
-    private static void WriteLag(PythonJsonWriter writer, string lsnKey, string lagKey, Lsn lsn, Lsn leaderLsn)
-    {
-        if (lsn.IsValid)
-        {
-            writer.Key(lagKey).Number(Lsn.Lag(lsn, leaderLsn));
-            writer.Key(lsnKey).Text(lsn.ToString());
-        }
-        else
-        {
-            writer.Key(lsnKey).Text("unknown");
-            writer.Key(lagKey).Text("unknown");
-        }
+        bool hasDetails = report.ActionProgress.Length > 0 || !problems.IsEmpty || absentSince is not null || member.IsSetAside || isNonVoter;
+        Lag? LagOf(Lsn lsn) => member.Name == leader ? null : new(lsn.IsValid ? Lsn.Lag(lsn, leaderLsn) : null);
+        string? TextOf(Lsn lsn) => member.Name == leader ? null : lsn.IsValid ? lsn.ToString() : "unknown";
+        return new(
+            Name: member.Name.Value,
+            Role: role,
+            State: silence ?? (role != "leader" && report.ReplicationState.Length > 0 ? report.ReplicationState : PostgresText.Of(report.State)),
+            ApiUrl: report.ApiUrl,
+            Host: Omitted.IfEmpty(report.Host),
+            Port: report.Host.Length > 0 && report.Port != 0 ? report.Port : null,
+            Timeline: hasTimeline ? report.Timeline.Value : null,
+            PendingRestart: Omitted.IfFalse(report.PendingRestartJson.Length > 0),
+            PendingRestartReason: RestartDocument.Reason(report),
+            ScheduledRestart: RestartDocument.Build(member.ScheduledRestart, withPostmaster: true),
+            Tags: NodeTags.Own(report),
+            Site: MemberTags.Of(report).Site,
+            Vip: silence is null ? MemberTags.Of(report).Vip : null,
+            ReceiveLag: LagOf(report.ReceiveLsn), ReceiveLsn: TextOf(report.ReceiveLsn),
+            ReplayLag: LagOf(report.ReplayLsn), ReplayLsn: TextOf(report.ReplayLsn),
+            Lag: LagOf(report.ReachedLsn), Lsn: TextOf(report.ReachedLsn),
+            Raft: !hasDetails ? null : new(
+                Voter: Omitted.IfTrue(isNonVoter),
+                AbsentSince: absentSince is { } since ? PythonTime.IsoFormat(since) : null,
+                Job: Omitted.IfEmpty(report.ActionProgress),
+                Note: Omitted.IfEmpty(report.Note),
+                Problems: ProblemsDocument.Build(problems),
+                Maintenance: ModeDocument.Build(member.Maintenance),
+                Fence: ModeDocument.Build(member.Fence)));
     }
 }

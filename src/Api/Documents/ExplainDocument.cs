@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.Api.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
@@ -17,43 +17,33 @@ internal sealed class ExplainDocument(ApiContext api)
 {
     private Told told = new([], []);
 
-    public void Write(PythonJsonWriter writer, long limit)
+    public ExplainResponse Build(long limit)
     {
         StatusView view = api.View;
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
         Situation now = Situations.Of(state, state.Events, Voters(state), api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds(), leaseAgeMs);
-        writer.BeginObject();
-        writer.Key("now").Raw(JsonSerializer.SerializeToUtf8Bytes(now, StoryJson.Default.Situation));
-        writer.Key("takeover").BeginArray();
-        foreach (Member member in state.Members.Values)
-            if (member.Name != state.Leader) WriteTakeover(writer, state, member, isLeaderLost: now.Failover is not null);
-        writer.EndArray();
-        writer.Key("changes").BeginArray();
-        foreach (LeadershipStory story in Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue)))
-            writer.Raw(JsonSerializer.SerializeToUtf8Bytes(story, StoryJson.Default.LeadershipStory));
-        writer.EndArray();
-        if (leaseAgeMs is { } age) writer.Key("lease_age_ms").Number(age);
-        writer.Key("last_id").Number(state.EventCount);
-        writer.EndObject();
+        return new(
+            Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
+                now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null),
+            Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader)
+                .Select(member => Takeover(state, member, isLeaderLost: now.Failover is not null))],
+            Changes: [.. Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue))
+                .Select(static story => JsonSerializer.SerializeToElement(story, StoryJson.Default.LeadershipStory))],
+            LeaseAgeMs: leaseAgeMs,
+            LastId: state.EventCount);
     }
 
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
         snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, api.Node.NowMs - snapshot.LeaseAtMs) : null;
 
-    private static void WriteTakeover(PythonJsonWriter writer, ClusterState state, Member member, bool isLeaderLost)
+    private static TakeoverInfo Takeover(ClusterState state, Member member, bool isLeaderLost)
     {
         string? unfit = Succession.WhyUnfit(state, member, isLeaderLost);
         Lsn position = member.Report.ReachedLsn;
-        writer.BeginObject();
-        writer.Key("name").Text(member.Name.Value);
-        writer.Key("fit").Boolean(unfit is null);
-        writer.Key("reason").Text(unfit);
-        writer.Key("synchronous").Boolean(state.Settings.SynchronousMode != SynchronousMode.Off && state.Sync.Contains(member.Name, member.Report.Incarnation));
-        writer.Key("lag");
-        if (position.IsValid) writer.Number(Lsn.Lag(position, StateReadings.LeaderLsn(state)));
-        else writer.Null();
-        writer.EndObject();
+        return new(member.Name.Value, Fit: unfit is null, Reason: unfit,
+            Synchronous: state.Settings.SynchronousMode != SynchronousMode.Off && state.Sync.Contains(member.Name, member.Report.Incarnation),
+            Lag: position.IsValid ? Lsn.Lag(position, StateReadings.LeaderLsn(state)) : null);
     }
 
     /// <summary>Nobody, while this node knows a leader of the Raft group: then there is a quorum, whoever is missing.</summary>

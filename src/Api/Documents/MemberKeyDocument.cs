@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Patroni.Raft.Api.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
@@ -12,57 +12,46 @@ namespace Patroni.Raft.Api.Documents;
 /// </summary>
 internal static class MemberKeyDocument
 {
-    /// <summary>Keys of <c>raft</c> that feature level 2 served directly in the member.</summary>
-    private static readonly string[] DeprecatedKeys = ["name", "presence", "report", "last_touch_index", "last_touch"];
-
-    public static void Write(PythonJsonWriter writer, ClusterState state, Member member)
+    public static MemberKey Build(ClusterState state, Member member)
     {
         MemberReport report = member.Report;
-        writer.BeginObject();
-        if (report.Host.Length > 0)
-            writer.Key("conn_url").Text($"postgres://{(report.Host.Contains(':') ? $"[{report.Host}]" : report.Host)}:{report.Port}/postgres");
-        writer.Key("api_url").Text(report.ApiUrl);
-        writer.Key("state").Text(PostgresText.Of(report.State));
-        writer.Key("role").Text(PostgresText.Of(report.Role));
-        writer.Key("version").Text(StatusDocument.PatroniLevel);
-        if (member.ProxyUrl is { } proxy) writer.Key("proxy_url").Text(proxy);
-        // A rewind that looks at the new primary before its first checkpoint would see the old timeline.
-        if (state.Leadership is Led { Checkpointed: false } led && led.Lease.Holder == member.Name) writer.Key("checkpoint_after_promote").Boolean(false);
-        if (MemberTags.OwnJson(report.TagsJson) is { Length: > 2 } tags) writer.Key("tags").Raw(tags);
-        if (MemberTags.Of(report).Site is { } site) writer.Key("site").Text(site);
-        if (report.PendingRestartJson.Length > 0)
-        {
-            writer.Key("pending_restart").Boolean(true);
-            writer.Key("pending_restart_reason").Raw(report.PendingRestartJson);
-        }
-        if (report.State is PostgresState.Running or PostgresState.Restarting or PostgresState.Starting) WritePosition(writer, report);
-        if (state.Settings.Pause) writer.Key("pause").Boolean(true);
         JsonElement stored = JsonSerializer.SerializeToElement(member, StateJson.Default.Member);
-        writer.Key("raft").Raw(stored.GetRawText());
-        foreach (string key in DeprecatedKeys) writer.Key(key).Raw(stored.GetProperty(key).GetRawText());
-        WriteRestart(writer.Key("scheduled_restart"), member.ScheduledRestart, stored.GetProperty("scheduled_restart"));
-        writer.EndObject();
+        string host = report.Host.Contains(':') ? $"[{report.Host}]" : report.Host;
+        var key = new MemberKey(
+            ConnUrl: host.Length > 0 ? $"postgres://{host}:{report.Port}/postgres" : null,
+            ApiUrl: report.ApiUrl,
+            State: PostgresText.Of(report.State),
+            Role: PostgresText.Of(report.Role),
+            Version: StatusDocument.PatroniLevel,
+            ProxyUrl: member.ProxyUrl,
+            // A rewind that looks at the new primary before its first checkpoint would see the old timeline.
+            CheckpointAfterPromote: Omitted.IfTrue(state.Leadership is Led { Checkpointed: false } led && led.Lease.Holder == member.Name),
+            Tags: NodeTags.Own(report),
+            Site: MemberTags.Of(report).Site,
+            PendingRestart: Omitted.IfFalse(report.PendingRestartJson.Length > 0),
+            PendingRestartReason: RestartDocument.Reason(report),
+            Pause: Omitted.IfFalse(state.Settings.Pause),
+            Raft: stored,
+            Name: member.Name.Value,
+            Presence: member.Presence.ToString(),
+            Report: stored.GetProperty("report"),
+            LastTouchIndex: member.LastTouchIndex,
+            LastTouch: stored.GetProperty("last_touch").GetString()!,
+            ScheduledRestart: Restart(member.ScheduledRestart, stored.GetProperty("scheduled_restart")));
+        if (report.State is not (PostgresState.Running or PostgresState.Restarting or PostgresState.Starting)) return key;
+        return key with
+        {
+            XlogLocation = Lsn.Max(report.WriteLsn, report.ReachedLsn).Value,
+            ReplayLsn = report.ReplayLsn.IsValid ? report.ReplayLsn.Value : null,
+            ReceiveLsn = report.ReceiveLsn.IsValid ? report.ReceiveLsn.Value : null,
+            ReplicationState = Omitted.IfEmpty(report.ReplicationState),
+            Timeline = report.Timeline.IsKnown ? report.Timeline.Value : null,
+        };
     }
 
     /// <summary>Feature level 2 served the stored fields under this key, and level 6 served Patroni's. No name occurs in both.</summary>
-    private static void WriteRestart(PythonJsonWriter writer, ScheduledRestart? restart, JsonElement stored)
-    {
-        if (restart is null)
-        {
-            writer.Null();
-            return;
-        }
-        RestartDocument.WriteFields(writer.BeginObject(), restart, withPostmaster: true);
-        foreach (JsonProperty field in stored.EnumerateObject()) writer.Key(field.Name).Raw(field.Value.GetRawText());
-        writer.EndObject();
-    }
-
-    private static void WritePosition(PythonJsonWriter writer, MemberReport report)
-    {
-        writer.Key("xlog_location").Number(Lsn.Max(report.WriteLsn, report.ReachedLsn).Value);
-        if (report.ReplayLsn.IsValid) writer.Key("replay_lsn").Number(report.ReplayLsn.Value);
-        if (report.ReceiveLsn.IsValid) writer.Key("receive_lsn").Number(report.ReceiveLsn.Value);
-        if (report.ReplicationState.Length > 0) writer.Key("replication_state").Text(report.ReplicationState);
-        if (report.Timeline.IsKnown) writer.Key("timeline").Number(report.Timeline.Value);
-    }
+    private static RestartInfo? Restart(ScheduledRestart? restart, JsonElement stored) =>
+        RestartDocument.Build(restart, withPostmaster: true) is { } info
+            ? info with { Deprecated = stored.EnumerateObject().ToDictionary(static field => field.Name, static field => field.Value) }
+            : null;
 }

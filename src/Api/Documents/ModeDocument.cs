@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.State;
 
@@ -6,16 +7,9 @@ namespace Patroni.Raft.Api.Documents;
 /// <summary>What operators ordered of a member: <c>maintenance</c> and <c>fence</c> below <c>raft</c>, where there is any.</summary>
 internal static class ModeDocument
 {
-    public static void Write(PythonJsonWriter writer, Member member)
-    {
-        foreach ((NodeMode mode, ModeOrder order) in member.Orders)
-        {
-            writer.Key(mode == NodeMode.Fence ? "fence" : "maintenance").BeginObject();
-            writer.Key("since").Text(PythonTime.IsoFormat(order.SinceUnixMs));
-            if (order.UntilUnixMs is { } until) writer.Key("until").Text(PythonTime.IsoFormat(until));
-            if (order.By.Length > 0) writer.Key("by").Text(order.By);
-            if (order.Reason.Length > 0) writer.Key("reason").Text(order.Reason);
-            writer.EndObject();
-        }
-    }
+    public static ModeInfo? Build(ModeOrder? order) => order is null ? null : new(
+        Since: PythonTime.IsoFormat(order.SinceUnixMs),
+        Until: order.UntilUnixMs is { } until ? PythonTime.IsoFormat(until) : null,
+        By: Omitted.IfEmpty(order.By),
+        Reason: Omitted.IfEmpty(order.Reason));
 }

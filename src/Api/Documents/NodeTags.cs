@@ -1,6 +1,9 @@
 using System.Collections.Frozen;
 using System.Text.Json;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 
@@ -15,6 +18,10 @@ internal sealed class NodeTags
 
     /// <summary>The value of a tag; null when it is not set.</summary>
     public string? this[string key] => texts.GetValueOrDefault(key);
+
+    /// <summary>The tags that the operator set, without the agent's own; null if there are none.</summary>
+    public static SettingMap? Own(MemberReport report) =>
+        MemberTags.OwnJson(report.TagsJson) is { Length: > 2 } tags ? ApiJson.ParseTree(tags) : null;
 
     public static NodeTags Parse(string json)
     {

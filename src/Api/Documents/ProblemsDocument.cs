@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.Api.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
@@ -17,13 +17,7 @@ internal static class ProblemsDocument
     public static ProblemList Of(NodeSnapshot snapshot) =>
         ProblemList.Of([.. ProblemList.In(snapshot.Report).Items, snapshot.GroupSilentMs >= NoQuorumAfterMs && !snapshot.IsRemoved ? NoQuorum : null]);
 
-    /// <summary>Writes the key, unless there is no problem.</summary>
-    public static void Write(PythonJsonWriter writer, ProblemList problems)
-    {
-        if (problems.IsEmpty) return;
-        writer.Key("problems").BeginArray();
-        foreach (MemberProblem problem in problems.Items)
-            writer.BeginObject().Key("code").Text(problem.Code).Key("message").Text(problem.Message).EndObject();
-        writer.EndArray();
-    }
+    /// <summary>Null if there is no problem.</summary>
+    public static IReadOnlyList<ProblemInfo>? Build(ProblemList problems) =>
+        Omitted.IfEmpty(problems.Items.Select(static problem => new ProblemInfo(problem.Code, problem.Message)));
 }

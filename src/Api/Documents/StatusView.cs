@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -71,10 +72,10 @@ internal sealed class StatusView
     public bool IsQuorumStandby { get; }
 
     /// <summary>The status document; the same for every health check of this snapshot.</summary>
-    public byte[] Status => status ??= Json.PythonJsonWriter.ToBytes(this, StatusDocument.Write);
-    public byte[] Cluster => cluster ??= Json.PythonJsonWriter.ToBytes(Snapshot, ClusterDocument.Write);
-    public byte[] History => history ??= Json.PythonJsonWriter.ToBytes(State, HistoryDocument.Write);
-    public byte[] Config => config ??= Json.PythonJsonWriter.ToBytes(State.Config.Json, static (writer, json) => writer.Raw(json));
+    public byte[] Status => status ??= ApiJson.ToBytes(StatusDocument.Build(this));
+    public byte[] Cluster => cluster ??= ClusterDocument.ToBytes(ClusterDocument.Build(Snapshot));
+    public byte[] History => history ??= ApiJson.ToBytes(HistoryDocument.Build(State));
+    public byte[] Config => config ??= Json.PythonJsonWriter.Format(State.Config.Json);
     /// <summary>The metrics without those that depend on the clock.</summary>
     public byte[] Metrics(RaftMetrics raft) => metrics ??= MetricsDocument.Build(this, raft);
 

@@ -32,7 +32,7 @@ internal static class ConfigEndpoints
         routes.MapUnsafe(access, "POST", "/config/check", context =>
             Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true));
         routes.MapConfidential(access, "/config/history",
-            context => Reply.Json(context, 200, PythonJsonWriter.ToBytes(api.View.State, ConfigHistoryDocument.Write)));
+            context => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State)));
         byte[] schema = SchemaDocument.Build();
         routes.MapGet("/config/schema", (RequestDelegate)(context => Reply.Json(context, 200, schema)));
     }
@@ -116,7 +116,7 @@ internal static class ConfigEndpoints
         {
             SetVersion(context, isRehearsal ? before.Config.Version : state.Config.Version);
             context.Response.Headers[NoteHeader] = Notes(state);
-            await Reply.Json(context, 200, PythonJsonWriter.ToBytes(state.Config.Json, static (writer, json) => writer.Raw(json)));
+            await Reply.Json(context, 200, PythonJsonWriter.Format(state.Config.Json));
             return;
         }
         int status = outcome.Code switch

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Ui;
 
 namespace Patroni.Raft.Api.Endpoints;
@@ -15,9 +14,9 @@ internal static class ConsoleEndpoints
         ConsolePage page = ConsolePage.Read();
         routes.MapGet("/ui/", (RequestDelegate)(context => Open(context, api, page)));
         routes.MapGet("/ui/events",
-            (RequestDelegate)(context => Reply.Json(context, 200, PythonJsonWriter.ToBytes(api.View.State, EventList.Write))));
+            (RequestDelegate)(context => Reply.Json(context, EventList.Build(api.View.State))));
         routes.MapGet("/ui/trend", (RequestDelegate)(context => EventsEndpoints.TryRead(context.Request, "since", 0, out long since)
-            ? Reply.Json(context, 200, PythonJsonWriter.ToBytes((trend, since), static (writer, a) => a.trend.Write(writer, a.since)))
+            ? Reply.Json(context, trend.Since(since))
             : Reply.Text(context, 400, "since must be a time in Unix milliseconds.")));
     }
 

@@ -4,9 +4,9 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
@@ -36,23 +36,15 @@ internal static class EventsEndpoints
         if (!TryRead(context.Request, "since", 0, out long since)) return Reply.Text(context, 400, "since must be the id of an event: a whole number from 0.");
         if (!TryRead(context.Request, "limit", long.MaxValue, out long limit)) return Reply.Text(context, 400, "limit must be a whole number from 0.");
         bool isAudit = context.Request.Query["audit"] == "1";
-        return Reply.Json(context, 200, PythonJsonWriter.ToBytes((api.View.State, since, limit, isAudit, withRequesters),
-            static (writer, a) => Write(writer, a.State, a.since, a.limit, record => !a.isAudit || record.By is not null, a.withRequesters)));
+        return Reply.Json(context, Build(api.View.State, since, limit, isAudit, withRequesters));
     }
 
     /// <summary>The newest <paramref name="limit"/> of the events after <paramref name="since"/>.</summary>
-    internal static void Write(PythonJsonWriter writer, ClusterState state, long since, long limit, Func<EventRecord, bool>? isWanted = null,
-        bool withRequesters = true)
-    {
-        writer.BeginObject();
-        writer.Key("events").BeginArray();
-        List<EventRecord> chosen = [.. state.Events.Where(record => record.Id > since && isWanted?.Invoke(record) != false)];
-        foreach (EventRecord record in chosen.Skip((int)Math.Max(0, chosen.Count - Math.Min(limit, chosen.Count))))
-            writer.Raw(JsonSerializer.SerializeToUtf8Bytes(withRequesters ? record : record with { By = null }, StateJson.Told.EventRecord));
-        writer.EndArray();
-        writer.Key("last_id").Number(state.EventCount);
-        writer.EndObject();
-    }
+    internal static EventsResponse Build(ClusterState state, long since, long limit, bool isAudit = false, bool withRequesters = true) => new(
+        [.. state.Events.Where(record => record.Id > since && (!isAudit || record.By is not null))
+            .TakeLast((int)Math.Min(limit, int.MaxValue))
+            .Select(record => JsonSerializer.SerializeToElement(withRequesters ? record : record with { By = null }, StateJson.Told.EventRecord))],
+        state.EventCount);
 
     private static async Task Stream(HttpContext context, ApiContext api, bool withRequesters)
     {

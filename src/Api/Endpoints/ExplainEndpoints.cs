@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Api.Json;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -14,7 +13,7 @@ internal static class ExplainEndpoints
     {
         var document = new ExplainDocument(api);
         routes.MapGet("/explain", (RequestDelegate)(context => EventsEndpoints.TryRead(context.Request, "limit", 1, out long limit)
-            ? Reply.Json(context, 200, PythonJsonWriter.ToBytes((document, limit), static (writer, a) => a.document.Write(writer, a.limit)))
+            ? Reply.Json(context, document.Build(limit))
             : Reply.Text(context, 400, "limit must be a whole number from 0.")));
     }
 }

@@ -26,7 +26,7 @@ internal static class FailsafeEndpoints
     public static void MapFailsafe(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
     {
         routes.MapGet("/failsafe", (RequestDelegate)(context => api.View.State.Settings.FailsafeMode
-            ? Reply.Json(context, 200, Json.PythonJsonWriter.ToBytes(api.View.State, StateDocument.WriteFailsafe))
+            ? Reply.Json(context, StateDocument.Failsafe(api.View.State))
             : Reply.Text(context, 502, Disabled)));
         routes.MapPromise(access, "POST", "/failsafe", context => Answer(context, api));
     }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
@@ -16,9 +17,6 @@ internal static class ModeEndpoints
 {
     /// <summary>As long as a clean stop with its checkpoint usually takes; it goes on when nobody waits any more.</summary>
     private const int StopSeconds = 60;
-
-    /// <summary>The longest time that an order may be given for: ten years.</summary>
-    private const long LongestSeconds = 10L * 365 * 24 * 3600;
 
     public static void MapModes(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
     {
@@ -94,8 +92,8 @@ internal static class ModeEndpoints
         foreach (JsonProperty field in body.EnumerateObject())
         {
             if (field.Name != "seconds") return $"Unknown field '{field.Name}'. The only allowed field is seconds.";
-            if (field.Value.ValueKind != JsonValueKind.Number || !field.Value.TryGetInt64(out long number) || number is < 1 or > LongestSeconds)
-                return $"seconds must be a whole number from 1 to {LongestSeconds}.";
+            if (field.Value.ValueKind != JsonValueKind.Number || !field.Value.TryGetInt64(out long number) || number is < 1 or > ModeRequest.MaxSeconds)
+                return $"seconds must be a whole number from 1 to {ModeRequest.MaxSeconds}.";
             seconds = number;
         }
         return null;

@@ -2,8 +2,9 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Poolers;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Api.Json;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -13,18 +14,7 @@ internal static class PoolerEndpoints
     public static void MapPoolers(this IEndpointRouteBuilder routes, ApiContext api) => routes.MapGet("/poolers", (RequestDelegate)(async context =>
     {
         PoolerCheck[] poolers = api.Node is IPoolerCheck node ? await node.CheckPoolersAsync(context.RequestAborted) : [];
-        await Reply.Json(context, 200, PythonJsonWriter.ToBytes(poolers, Write));
+        await Reply.Json(context, new PoolersResponse([.. poolers.Select(static pooler =>
+            new PoolerInfo(pooler.Name, pooler.State.ToString().ToLowerInvariant(), Omitted.IfEmpty(pooler.Reason)))]));
     }));
-
-    private static void Write(PythonJsonWriter writer, PoolerCheck[] poolers)
-    {
-        writer.BeginObject().Key("poolers").BeginArray();
-        foreach (PoolerCheck pooler in poolers)
-        {
-            writer.BeginObject().Key("name").Text(pooler.Name).Key("state").Text(pooler.State.ToString().ToLowerInvariant());
-            if (pooler.Reason.Length > 0) writer.Key("reason").Text(pooler.Reason);
-            writer.EndObject();
-        }
-        writer.EndArray().EndObject();
-    }
 }

@@ -15,6 +15,6 @@ internal static class SiteEndpoints
         RemoteAnswer? remote = api.View.State.Settings.IsStandbyCluster
             ? await api.Node.AskRemoteAsync(context.RequestAborted)
             : null;
-        await Reply.Json(context, 200, Json.PythonJsonWriter.ToBytes((api.View, remote), SiteDocument.Write));
+        await Reply.Json(context, SiteDocument.Build(api.View, remote));
     }));
 }

@@ -13,7 +13,7 @@ internal static class SlotEndpoints
 {
     public static void MapSlots(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
     {
-        routes.MapGet("/slots", (RequestDelegate)(context => Reply.Json(context, 200, Json.PythonJsonWriter.ToBytes(api.View.Snapshot, SlotsDocument.Write))));
+        routes.MapGet("/slots", (RequestDelegate)(context => Reply.Json(context, SlotsDocument.Build(api.View.Snapshot))));
         routes.MapUnsafe(access, "DELETE", "/slots/{slot}", context => Drop(context, api));
     }
 

@@ -22,7 +22,7 @@ internal static class StatusEndpoints
         routes.MapGet("/state", (RequestDelegate)(context =>
         {
             StatusView view = api.View;
-            return Reply.Json(context, 200, Json.PythonJsonWriter.ToBytes((view.State, view.Snapshot.Site), StateDocument.WriteServed));
+            return Reply.Json(context, StateDocument.Build(view.State, view.Snapshot.Site));
         }));
 
     public static void MapMetrics(this IEndpointRouteBuilder routes, ApiContext api) =>

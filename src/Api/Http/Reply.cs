@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Api.Contracts;
 
 namespace Patroni.Raft.Api.Http;
 
@@ -9,6 +10,9 @@ internal static class Reply
 {
     /// <summary>A JSON document.</summary>
     public static Task Json(HttpContext context, int status, byte[] document) => Bytes(context, status, "application/json", document);
+
+    /// <summary>A record of the contracts, with status 200.</summary>
+    public static Task Json<T>(HttpContext context, T response) => Json(context, 200, ApiJson.ToBytes(response));
 
     /// <summary>One sentence.</summary>
     public static Task Text(HttpContext context, int status, string sentence) =>

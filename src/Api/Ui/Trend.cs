@@ -1,5 +1,5 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -17,7 +17,7 @@ internal sealed class Trend
     private const int Capacity = 15 * 60 / 5;
 
     private readonly Lock gate = new();
-    private readonly Queue<Sample> samples = new(Capacity);
+    private readonly Queue<TrendSample> samples = new(Capacity);
 
     /// <summary>Takes samples until it is stopped.</summary>
     /// <param name="api">Whose state.</param>
@@ -39,10 +39,9 @@ internal sealed class Trend
     public void Take(ClusterState state, long unixMs)
     {
         Lsn leader = StateReadings.LeaderLsn(state);
-        var sample = new Sample(unixMs, leader,
-            [.. from member in state.Members.Values
-                where member.Name != state.Leader && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid
-                select (member.Name, Lsn.Lag(member.Report.ReplayLsn, leader))]);
+        var sample = new TrendSample(unixMs, leader.Value, state.Members.Values
+            .Where(member => member.Name != state.Leader && member.Presence == MemberPresence.Alive && member.Report.ReplayLsn.IsValid)
+            .ToDictionary(static member => member.Name.Value, member => Lsn.Lag(member.Report.ReplayLsn, leader)));
         lock (gate)
         {
             if (samples.Count == Capacity) samples.Dequeue();
@@ -50,29 +49,9 @@ internal sealed class Trend
         }
     }
 
-    /// <summary><c>{"every_ms": 5000, "samples": [{"unix_ms": ..., "lsn": ..., "lag": {"node2": 0}}]}</c>; lag is what is not replayed yet, in bytes.</summary>
-    /// <param name="writer">Where to.</param>
-    /// <param name="since">Unix milliseconds; older samples, and one of that time, are left out.</param>
-    public void Write(PythonJsonWriter writer, long since)
+    /// <summary>The samples that are newer than a time in Unix milliseconds.</summary>
+    public TrendResponse Since(long unixMs)
     {
-        Sample[] chosen;
-        lock (gate) chosen = [.. samples.Where(sample => sample.UnixMs > since)];
-        writer.BeginObject();
-        writer.Key("every_ms").Number((long)Interval.TotalMilliseconds);
-        writer.Key("samples").BeginArray();
-        foreach (Sample sample in chosen)
-        {
-            writer.BeginObject();
-            writer.Key("unix_ms").Number(sample.UnixMs);
-            writer.Key("lsn").Number(sample.Leader.Value);
-            writer.Key("lag").BeginObject();
-            foreach ((NodeName node, long bytes) in sample.Lag) writer.Key(node.Value).Number(bytes);
-            writer.EndObject();
-            writer.EndObject();
-        }
-        writer.EndArray();
-        writer.EndObject();
+        lock (gate) return new((long)Interval.TotalMilliseconds, [.. samples.Where(sample => sample.UnixMs > unixMs)]);
     }
-
-    private sealed record Sample(long UnixMs, Lsn Leader, (NodeName Node, long Bytes)[] Lag);
 }

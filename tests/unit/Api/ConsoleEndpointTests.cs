@@ -189,7 +189,7 @@ public sealed partial class ConsoleEndpointTests
         var trend = new Trend();
         ClusterState state = RecordedCluster.Create().State;
         for (int i = 1; i <= 1000; i++) trend.Take(state, i);
-        string text = Encoding.UTF8.GetString(Patroni.Raft.Api.Json.PythonJsonWriter.ToBytes(trend, static (writer, it) => it.Write(writer, 0)));
+        string text = Encoding.UTF8.GetString(Patroni.Raft.Api.Contracts.ApiJson.ToBytes(trend.Since(0)));
         JsonArray samples = JsonNode.Parse(text)!["samples"]!.AsArray();
         Assert.Equal((180, 821, 1000), (samples.Count, (int)samples[0]!["unix_ms"]!, (int)samples[^1]!["unix_ms"]!));
     }

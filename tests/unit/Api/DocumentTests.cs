@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.StateMachine.Apply;
@@ -36,14 +37,13 @@ public sealed class DocumentTests
     [Fact]
     public void The_cluster_shows_all_of_a_scheduled_restart() => Assert.Contains(
         """timeline": 1, "scheduled_restart": {"schedule": "2039-09-24T12:00:00+00:00", "role": "replica", "postgres_version": "15.19", "restart_pending": true, "timeout": 60, "postmaster_start_time": "2026-11-22 18:13:18.656172+00:00"}, "receive_lag": 0""",
-        Encoding.UTF8.GetString(PythonJsonWriter.ToBytes(
-            RecordedCluster.Snapshot(RecordedCluster.Create(), 0) with { State = Scheduled(new(PostgresRole.Replica, "15.19", true), 60_000) },
-            ClusterDocument.Write)));
+        Text(ClusterDocument.ToBytes(ClusterDocument.Build(
+            RecordedCluster.Snapshot(RecordedCluster.Create(), 0) with { State = Scheduled(new(PostgresRole.Replica, "15.19", true), 60_000) }))));
 
     [Fact]
     public void State_keeps_the_member_keys_of_feature_level_2()
     {
-        using var state = JsonDocument.Parse(PythonJsonWriter.ToBytes(Scheduled(RestartConditions.None, 60_000), StateDocument.Write));
+        using var state = JsonDocument.Parse(ApiJson.ToBytes(StateDocument.Build(Scheduled(RestartConditions.None, 60_000))));
         JsonElement members = state.RootElement.GetProperty("members"), member = members.GetProperty("node1");
         foreach (string key in new[] { "name", "presence", "report", "last_touch", "last_touch_index" })
             Assert.Equal(member.GetProperty("raft").GetProperty(key).GetRawText(), member.GetProperty(key).GetRawText());
@@ -206,7 +206,7 @@ public sealed class DocumentTests
     {
         TestCluster cluster = RecordedCluster.Create();
         cluster.Accept(new AppendHistory(cluster.Lease.Epoch, [new(new(1), new(7), "before a point", 0, new("node0"))]));
-        Assert.Equal("""[[1, 7, "before a point"]]""", Text(PythonJsonWriter.ToBytes(cluster.State, HistoryDocument.Write)));
+        Assert.Equal("""[[1, 7, "before a point"]]""", Text(ApiJson.ToBytes(HistoryDocument.Build(cluster.State))));
     }
 
     [Fact]
@@ -236,7 +236,7 @@ public sealed class DocumentTests
         Assert.Contains($"\npatroni_raft_site_silent{labels} 1\n", Metrics(new("", default, null)));
         // Who is not the standby leader asks nobody.
         Assert.Contains($"\npatroni_raft_site_silent{labels} 0\n", Metrics(null));
-        string State(SiteView? site) => Text(PythonJsonWriter.ToBytes((cluster.State, site), StateDocument.WriteServed));
+        string State(SiteView? site) => Text(ApiJson.ToBytes(StateDocument.Build(cluster.State, site)));
         Assert.EndsWith(", \"standby_cluster\": {\"host\": \"far\", \"slot\": \"second\", \"receiver\": \"streaming\", \"timeline\": 3, \"lag\": 4096}}",
             State(behind));
         Assert.EndsWith(", \"standby_cluster\": {\"host\": \"far\", \"slot\": \"second\"}}", State(null));
@@ -275,7 +275,7 @@ public sealed class DocumentTests
     {
         TestCluster cluster = RecordedCluster.Create();
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("node0"), new("node1"), 2200478400000, "2039-09-24T12:00:00+00:00"));
-        using JsonDocument state = JsonDocument.Parse(PythonJsonWriter.ToBytes(cluster.State, StateDocument.Write));
+        using JsonDocument state = JsonDocument.Parse(ApiJson.ToBytes(StateDocument.Build(cluster.State)));
         Assert.Equal(
             ["initialize", "leader", "status", "members", "config", "config_version", "failover", "sync", "sync_set", "history", "failsafe", "lifecycle",
                 "generation", "feature_level", "revision", "peers"],
@@ -300,7 +300,7 @@ public sealed class DocumentTests
                 PendingRestartJson = Reason,
             }));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
-        string state = Text(PythonJsonWriter.ToBytes(cluster.State, StateDocument.Write));
+        string state = Text(ApiJson.ToBytes(StateDocument.Build(cluster.State)));
         Assert.Contains(
             """node1": {"conn_url": "postgres://127.0.0.1:6401/postgres", "api_url": "http://127.0.0.1:8401/patroni", "state": "running", "role": "replica", "version": "4.1.4", "proxy_url": "postgres://127.0.0.1:6432/postgres", "tags": {"zone": "a"}, "site": "west", "pending_restart": true, "pending_restart_reason": {"max_connections": {"old_value": "50", "new_value": "60"}}, "xlog_location": 67108864, "replay_lsn": 67108864, "receive_lsn": 67108864, "replication_state": "streaming", "timeline": 1, "pause": true, "raft": {"name": "node1", "presence": """,
             state);
@@ -311,12 +311,12 @@ public sealed class DocumentTests
     [InlineData("é\u0000\"\\\n😀\u007f", "\"\\u00e9\\u0000\\\"\\\\\\n\\ud83d\\ude00\u007f\"")]
     [InlineData("", "\"\"")]
     public void Texts_are_escaped_as_Python_does(string text, string expected) =>
-        Assert.Equal(expected, Text(PythonJsonWriter.ToBytes(text, static (writer, t) => writer.Text(t))));
+        Assert.Equal(expected, Text(ApiJson.ToBytes(text)));
 
     [Fact]
     public void Raw_json_keeps_order_and_digits() => Assert.Equal(
         """{"b": [1.50, 1e3, {}, []], "a": {"x": null, "y": [true, false]}}""",
-        Text(PythonJsonWriter.ToBytes("""{"b":[1.50,1e3,{},[]],"a":{"x":null,"y":[true,false]}}""", static (writer, json) => writer.Raw(json))));
+        Text(PythonJsonWriter.Format("""{"b":[1.50,1e3,{},[]],"a":{"x":null,"y":[true,false]}}""")));
 
     [Theory]
     [InlineData("2026-11-22T18:13:52.205408+00:00", "2026-11-22T18:13:52.205408+00:00")]

@@ -1,7 +1,7 @@
 using System.Text.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Endpoints;
-using Patroni.Raft.Api.Json;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
@@ -36,10 +36,10 @@ public sealed class ExplainTests : IAsyncLifetime
 
     private void Publish()
     {
-        api.Answers["GET /state"] = (200, System.Text.Encoding.UTF8.GetString(PythonJsonWriter.ToBytes(cluster.State, StateDocument.Write)));
+        api.Answers["GET /state"] = (200, System.Text.Encoding.UTF8.GetString(ApiJson.ToBytes(StateDocument.Build(cluster.State))));
         api.Answers["GET /events"] = (200,
             System.Text.Encoding.UTF8.GetString(
-                PythonJsonWriter.ToBytes(cluster.State, static (writer, state) => EventsEndpoints.Write(writer, state, 0, long.MaxValue))));
+                ApiJson.ToBytes(EventsEndpoints.Build(cluster.State, 0, long.MaxValue))));
     }
 
     private async Task<string> Run(string commandLine)

@@ -1,0 +1,86 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Configuration;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace Patroni.Raft.Api.Contracts;
+
+/// <summary><c>GET /cluster</c>, in Patroni's key order.</summary>
+public sealed record ClusterResponse(
+    IReadOnlyList<ClusterMember> Members,
+    bool? Pause = null,
+    ScheduledSwitchoverInfo? ScheduledSwitchover = null,
+    string Scope = "",
+    ClusterDetails? Raft = null);
+
+/// <summary>A member. The leader has no WAL positions and no lag.</summary>
+public sealed record ClusterMember(
+    string Name = "",
+    [Doc("leader, standby_leader, sync_standby, quorum_standby or replica.")] string Role = "",
+    string State = "",
+    [Doc(IsAlwaysSent = true)] string? ApiUrl = null,
+    string? Host = null,
+    int? Port = null,
+    long? Timeline = null,
+    bool? PendingRestart = null,
+    IReadOnlyDictionary<string, ParameterChangeInfo>? PendingRestartReason = null,
+    RestartInfo? ScheduledRestart = null,
+    SettingMap? Tags = null,
+    string? Site = null,
+    string? Vip = null,
+    Lag? ReceiveLag = null,
+    string? ReceiveLsn = null,
+    Lag? ReplayLag = null,
+    string? ReplayLsn = null,
+    Lag? Lag = null,
+    string? Lsn = null,
+    MemberDetails? Raft = null);
+
+/// <summary>The key <c>raft</c> of a member.</summary>
+public sealed record MemberDetails(
+    [Doc(MemberDetails.VoterDoc)] bool? Voter = null,
+    [Doc("When the member stopped reporting.")] string? AbsentSince = null,
+    string? Job = null,
+    string? Note = null,
+    [Doc(MemberDetails.ProblemsDoc)] IReadOnlyList<ProblemInfo>? Problems = null,
+    ModeInfo? Maintenance = null,
+    ModeInfo? Fence = null)
+{
+    internal const string VoterDoc = "false on a non-voter; absent otherwise.";
+    internal const string ProblemsDoc = "Current problems of a member, most important first. Absent if there are none.";
+}
+
+/// <summary>A current problem of a member.</summary>
+public sealed record ProblemInfo([Doc("Stable between versions.")] string Code, string Message);
+
+/// <summary>Node maintenance or a manual fence.</summary>
+public sealed record ModeInfo(string Since = "", string? Until = null, string? By = null, string? Reason = null);
+
+/// <summary>A parameter change that requires a restart.</summary>
+public sealed record ParameterChangeInfo(
+    [property: JsonIgnore(Condition = Never)] string? OldValue = null,
+    [property: JsonIgnore(Condition = Never)] string? NewValue = null);
+
+/// <summary>A scheduled restart and its conditions. <c>timeout</c> is in seconds.</summary>
+public sealed record RestartInfo(
+    string Schedule = "",
+    string? Role = null,
+    string? PostgresVersion = null,
+    bool? RestartPending = null,
+    long? Timeout = null,
+    NullOr<string>? PostmasterStartTime = null)
+{
+    /// <summary>The deprecated keys that only <c>GET /state</c> adds.</summary>
+    [JsonExtensionData]
+    public Dictionary<string, JsonElement>? Deprecated { get; set; }
+}
+
+/// <summary>A scheduled switchover.</summary>
+public sealed record ScheduledSwitchoverInfo(string At = "", string? From = null, string? To = null);
+
+/// <summary>The key <c>raft</c> of the cluster.</summary>
+public sealed record ClusterDetails(
+    [Doc("Insecure settings of members; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null);
+
+/// <summary>An insecure setting, and the members that have the setting.</summary>
+public sealed record WarningInfo(string Code, string Message, IReadOnlyList<string> Members);

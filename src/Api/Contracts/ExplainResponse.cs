@@ -1,0 +1,31 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using static System.Text.Json.Serialization.JsonIgnoreCondition;
+
+namespace Patroni.Raft.Api.Contracts;
+
+/// <summary><c>GET /explain</c>. Each change is a <c>LeadershipStory</c> in the format of <c>StoryJson</c>.</summary>
+public sealed record ExplainResponse(
+    [Doc(IsAlwaysSent = true)] SituationInfo? Now = null,
+    [Doc(IsAlwaysSent = true)] IReadOnlyList<TakeoverInfo>? Takeover = null,
+    [Doc(IsAlwaysSent = true)] IReadOnlyList<JsonElement>? Changes = null,
+    long? LeaseAgeMs = null,
+    long LastId = 0);
+
+/// <summary>The current leader, or the reasons why there is none. <c>kind</c> names a <c>SituationKind</c>.</summary>
+public sealed record SituationInfo(
+    string Kind = "",
+    [Doc(IsAlwaysSent = true)] string? Headline = null,
+    [Doc(IsAlwaysSent = true)] IReadOnlyList<string>? Reasons = null,
+    ExpectedFailoverInfo? Failover = null);
+
+/// <summary>The failover that follows unless the leader renews its lease.</summary>
+public sealed record ExpectedFailoverInfo([property: JsonIgnore(Condition = Never)] string? Candidate = null, long InMs = 0);
+
+/// <summary>Whether a member could take over now. The lag is in bytes.</summary>
+public sealed record TakeoverInfo(
+    string Name,
+    bool Fit,
+    [property: JsonIgnore(Condition = Never)] string? Reason = null,
+    bool Synchronous = false,
+    [property: JsonIgnore(Condition = Never)] long? Lag = null);

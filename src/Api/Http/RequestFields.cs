@@ -1,0 +1,51 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Api.Contracts;
+
+namespace Patroni.Raft.Api.Http;
+
+/// <summary>Reads a request record whose keys are texts and booleans. Required keys are texts.</summary>
+internal static class RequestFields
+{
+    /// <summary>Reads the body, or responds with 400 and returns null.</summary>
+    public static async Task<T?> ReadAsync<T>(HttpContext context) where T : class, IApiRequest
+    {
+        JsonTypeInfo<T> type = ApiJson.TypeInfo<T>();
+        JsonBody json = await RequestBody.ReadObjectAsync(context, optional: !type.Properties.Any(IsRequired));
+        if ((json.Refusal ?? Problem(json.Root, type)) is { } refusal)
+        {
+            await Reply.Text(context, 400, refusal);
+            return null;
+        }
+        // Released versions treat an optional key of another type as absent.
+        var usable = new JsonObject();
+        foreach (JsonPropertyInfo key in type.Properties)
+        {
+            if (!json.Root.TryGetProperty(key.Name, out JsonElement field)) continue;
+            bool fits = key.PropertyType == typeof(string)
+                ? field.ValueKind == JsonValueKind.String
+                : field.ValueKind is JsonValueKind.True or JsonValueKind.False;
+            if (fits) usable[key.Name] = JsonValue.Create(field);
+        }
+        return usable.Deserialize(type);
+    }
+
+    private static bool IsRequired(JsonPropertyInfo key) => key.AssociatedParameter is { HasDefaultValue: false };
+
+    private static string? Problem(JsonElement body, JsonTypeInfo type)
+    {
+        foreach (string name in type.Properties.Where(IsRequired).Select(static key => key.Name))
+        {
+            if (!body.TryGetProperty(name, out JsonElement field)) return $"{name} is missing.";
+            if (field.ValueKind != JsonValueKind.String) return $"{name} must be text, not {RequestBody.Describe(field)}.";
+            if (field.ValueEquals("")) return $"{name} is empty.";
+        }
+        if (type.UnmappedMemberHandling != JsonUnmappedMemberHandling.Disallow) return null;
+        foreach (JsonProperty field in body.EnumerateObject())
+            if (!type.Properties.Any(key => key.Name == field.Name)) return $"Unknown field '{field.Name}'.";
+        return null;
+    }
+}
