@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Watching;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Checks;
@@ -40,16 +40,16 @@ internal static class ClusterChecks
     private static async Task<Finding> HasLeaderAsync(CheckContext context)
     {
         var sight = await context.LookAsync();
-        var now = sight.Explained.Section("now");
-        var leader = sight.View.All.FirstOrDefault(static member => ClusterView.Role(member).EndsWith("leader", StringComparison.Ordinal));
-        if (leader is null) return new(0, SettingReader.Text(now["headline"]) ?? "the cluster has no leader");
-        var name = ClusterView.Name(leader);
-        if (SettingReader.Text(now["kind"]) == nameof(SituationKind.Led) && SettingReader.Text(leader["state"]) == "running")
+        var now = sight.Now;
+        var leader = sight.View.All.FirstOrDefault(ClusterView.IsLeader);
+        if (leader is null) return new(0, now.Headline ?? "the cluster has no leader");
+        var name = leader.Name;
+        if (now.Kind == nameof(SituationKind.Led) && leader.State == "running")
             return new(1, $"{name} is the leader");
         // Who lost the group goes on leading until its lease ends, or longer in failsafe mode, and knows it itself.
         return await AnswersAsync(context, ClusterView.Api(leader), "/leader") == true
             ? new(1, $"{name} reports that it is the leader, but the other nodes cannot confirm this")
-            : new(0, $"{name} holds the lease, and PostgreSQL is {SettingReader.Text(leader["state"])}: {SettingReader.Text(now["headline"])}");
+            : new(0, $"{name} holds the lease, and PostgreSQL is {leader.State}: {now.Headline}");
     }
 
     private static async Task<Finding> HasQuorumAsync(CheckContext context)
@@ -63,15 +63,15 @@ internal static class ClusterChecks
         var view = (await context.LookAsync()).View;
         var replicas = Replicas(view).ToList();
         var healthy = replicas.Where(
-            member => IsHealthy(member) && SettingReader.Integer(member["timeline"]) == SettingReader.Integer(view.Leader?["timeline"])).ToList();
+            member => IsHealthy(member) && member.Timeline == view.Leader?.Timeline).ToList();
         return new(healthy.Count,
             healthy.Count == 0
                 ? "no replica follows the leader"
                 : $"{string.Join(", ", healthy.Select(ClusterView.Name))} follow{(healthy.Count == 1 ? "s" : "")} the leader")
         {
             Further = [("unhealthy_replica", replicas.Count - healthy.Count),
-                .. replicas.Where(static member => SettingReader.Integer(member["replay_lag"]) is not null)
-                .Select(static member => (ClusterView.Name(member) + "_lag", (decimal)SettingReader.Integer(member["replay_lag"])!.Value))],
+                .. replicas.Where(static member => member.ReplayLag?.Bytes is not null)
+                .Select(static member => (member.Name + "_lag", (decimal)member.ReplayLag!.Bytes!.Value))],
         };
     }
 
@@ -80,9 +80,9 @@ internal static class ClusterChecks
         var view = (await context.LookAsync()).View;
         var ill = view.All.Where(static member => !IsHealthy(member))
             .Select(
-                static member => SettingReader.Text(member["state"]) is var state && state == "running"
-                    ? $"{ClusterView.Name(member)} is not streaming"
-                    : $"{ClusterView.Name(member)} is {state}").ToList();
+                static member => member.State == "running"
+                    ? $"{member.Name} is not streaming"
+                    : $"{member.Name} is {member.State}").ToList();
         return new(view.All.Length - ill.Count, ill.Count == 0 ? $"all {view.All.Length} members are healthy" : string.Join(", ", ill))
         { Further = [("members", view.All.Length)], Warning = $"{view.All.Length}:" };
     }
@@ -94,26 +94,26 @@ internal static class ClusterChecks
     private static async Task<Finding> HasScheduledAsync(CheckContext context)
     {
         var view = (await context.LookAsync()).View;
-        List<string> planned = [.. view.All.Where(static member => member["scheduled_restart"] is SettingMap)
-            .Select(static member => $"{ClusterView.Name(member)} restarts at {ApiTime.Text(member.Section("scheduled_restart")["schedule"])}")];
-        if (view.Document["scheduled_switchover"] is SettingMap switchover)
-            planned.Insert(0, $"a switchover is scheduled for {ApiTime.Text(switchover["at"])}");
+        List<string> planned = [.. view.All.Where(static member => member.ScheduledRestart is not null)
+            .Select(static member => $"{member.Name} restarts at {ApiTime.Text(member.ScheduledRestart!.Schedule)}")];
+        if (view.Document.ScheduledSwitchover is { } switchover)
+            planned.Insert(0, $"a switchover is scheduled for {ApiTime.Text(switchover.At)}");
         return new(planned.Count, planned.Count == 0 ? "nothing is scheduled" : string.Join(", ", planned));
     }
 
     private static async Task<Finding> DelayAsync(CheckContext context)
     {
         var view = (await context.LookAsync()).View;
-        var replicas = Replicas(view).Where(member => context.Member is null || ClusterView.Name(member) == context.Member).ToList();
+        var replicas = Replicas(view).Where(member => context.Member is null || member.Name == context.Member).ToList();
         if (replicas.Count == 0) throw new CliException(context.Member is null ? "there is no replica" : $"there is no replica {context.Member}");
-        var known = replicas.Where(static member => SettingReader.Integer(member["replay_lag"]) is not null)
-            .Select(static member => (Name: ClusterView.Name(member), Lag: SettingReader.Integer(member["replay_lag"])!.Value)).ToList();
+        var known = replicas.Where(static member => member.ReplayLag?.Bytes is not null)
+            .Select(static member => (Name: member.Name, Lag: member.ReplayLag!.Bytes!.Value)).ToList();
         // One that does not report may be any distance behind: that is no small one.
         if (known.Count == 0)
             throw new CliException(
                 $"the replication lag of {string.Join(", ", replicas.Select(ClusterView.Name))} is unknown");
         var (name, lag) = known.MaxBy(static one => one.Lag);
-        var silent = replicas.Where(static member => SettingReader.Integer(member["replay_lag"]) is null).Select(ClusterView.Name).ToList();
+        var silent = replicas.Where(static member => member.ReplayLag?.Bytes is null).Select(ClusterView.Name).ToList();
         return new(lag, $"{name} is {SlotTable.Size(lag)} behind{(silent.Count > 0 ? $"; the lag of {string.Join(", ", silent)} is unknown" : "")}")
         { Further = [.. known.Select(static one => (one.Name, (decimal)one.Lag))] };
     }
@@ -128,7 +128,7 @@ internal static class ClusterChecks
         var slots = members
             .SelectMany(
                 static member => (member.Slots ?? [])
-                    .Select(slot => (Name: $"{SlotSurvey.Text(slot, "name")} on {member.Member}", Kept: SettingReader.Integer(slot["retained_bytes"]) ?? 0)))
+                    .Select(slot => (Name: $"{slot.Name} on {member.Member}", Kept: slot.RetainedBytes)))
                     .ToList();
         var rest = silent.Count > 0 ? $"; {unknown}" : "";
         if (slots.Count == 0) return new(0, $"there is no replication slot{rest}");
@@ -139,11 +139,11 @@ internal static class ClusterChecks
     private static async Task<Finding> IsPendingRestartAsync(CheckContext context)
     {
         var (name, api) = await NodeAsync(context);
-        var answer = await context.Cluster.Api.TryGetAsync(api, "/patroni", context.Stop);
-        if (answer?.Json is not SettingMap status) throw new CliException($"{name} does not respond");
-        return SettingReader.Boolean(status["pending_restart"]) != true
+        var status = await context.Cluster.Api.TryReadAsync<StatusResponse>(api, "/patroni", context.Stop)
+            ?? throw new CliException($"{name} does not respond");
+        return status.PendingRestart != true
             ? new(0, $"{name} has no pending restart")
-            : new(1, $"{name} needs a restart for {string.Join(", ", status.Section("pending_restart_reason").Entries.Select(static entry => entry.Key))}");
+            : new(1, $"{name} needs a restart for {string.Join(", ", status.PendingRestartReason?.Keys ?? [])}");
     }
 
     private static async Task<Finding> IsAsync(CheckContext context, string path, string what, bool mustAnswer = true)
@@ -165,7 +165,7 @@ internal static class ClusterChecks
                 ? (first.Authority, first)
                 : throw new CliException(ApiClient.NoAddress + ClusterDiscovery.Advice);
         var view = await context.Cluster.ReadAsync(context.Stop);
-        return view.All.FirstOrDefault(member => ClusterView.Name(member) == name) is { } found && ClusterView.Api(found) is { } api
+        return view.All.FirstOrDefault(member => member.Name == name) is { } found && ClusterView.Api(found) is { } api
             ? (name, api)
             : throw new CliException($"there is no member {name}");
     }
@@ -173,10 +173,10 @@ internal static class ClusterChecks
     private static async Task<bool?> AnswersAsync(CheckContext context, Uri? api, string path) =>
         api is null ? null : (await context.Cluster.Api.TryGetAsync(api, path, context.Stop))?.IsSuccess;
 
-    private static IEnumerable<SettingMap> Replicas(ClusterView view) =>
-        view.All.Where(static member => !ClusterView.Role(member).EndsWith("leader", StringComparison.Ordinal));
+    private static IEnumerable<ClusterMember> Replicas(ClusterView view) =>
+        view.All.Where(static member => !ClusterView.IsLeader(member));
 
     /// <summary>A leader that runs; a replica that streams, or takes WAL from the archive.</summary>
-    private static bool IsHealthy(SettingMap member) => SettingReader.Text(member["state"]) is "streaming" or "in archive recovery"
-        || (SettingReader.Text(member["state"]) == "running" && ClusterView.Role(member).EndsWith("leader", StringComparison.Ordinal));
+    private static bool IsHealthy(ClusterMember member) => member.State is "streaming" or "in archive recovery"
+        || (member.State == "running" && ClusterView.IsLeader(member));
 }

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -26,7 +27,14 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
     /// <summary>The error for a response with the wrong status or content.</summary>
     public CliException Unexpected() => new(RequestFailure.Of(this));
 
-    /// <summary>The body as JSON; <c>null</c> when it is none.</summary>
+    /// <summary>The body as a record; <c>null</c> for an error status or another content.</summary>
+    public T? As<T>() where T : class => IsSuccess ? ApiJson.Read<T>(Body) : null;
+
+    /// <summary>The body as a record.</summary>
+    /// <exception cref="CliException">The response has an error status or another content.</exception>
+    public T Require<T>() where T : class => As<T>() ?? throw Unexpected();
+
+    /// <summary>The body as a tree, for free-form content; <c>null</c> when it is not JSON.</summary>
     public SettingValue? Json
     {
         get
@@ -158,6 +166,10 @@ public sealed class ApiClient : IDisposable
         }
     }
 
+    /// <summary>Reads a record from one node; <c>null</c> when there is no node, no response, or another response.</summary>
+    public async Task<T?> TryReadAsync<T>(Uri? node, string path, CancellationToken cancellation) where T : class =>
+        node is null ? null : (await TryGetAsync(node, path, cancellation))?.As<T>();
+
     /// <summary>Asks all nodes at once and turns to the first in their order whose answer suits; false when none does.</summary>
     /// <param name="path">What is read.</param>
     /// <param name="suits">Whether an answer does.</param>
@@ -197,6 +209,12 @@ public sealed class ApiClient : IDisposable
 
         throw NoNode(failures);
     }
+
+    /// <summary>Sends a request record to <paramref name="preferred"/>, else to the next node that answers.</summary>
+    /// <exception cref="CliException">No node can be reached, or the outcome is unknown.</exception>
+    public Task<ApiAnswer> ChangeAsync<T>(Uri? preferred, HttpMethod method, string path, T? body, CancellationToken cancellation)
+        where T : class, IApiRequest =>
+        ChangeAsync(preferred, method, path, body is null ? null : ApiJson.ToTree(body), cancellation);
 
     /// <summary>Sends a change to this node only.</summary>
     /// <exception cref="CliException">It cannot be reached, or the outcome is unknown.</exception>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Client;
@@ -7,8 +6,6 @@ namespace Patroni.Raft.Cli.Client;
 /// <summary>Converts a timestamp from a node to the format of <see cref="TimeText"/>. Other text is kept.</summary>
 internal static class ApiTime
 {
-    public static string Text(SettingValue? value) => Text(SettingReader.Text(value));
-
     public static string Text(string? text) =>
         DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, out var time) ? TimeText.Utc(time) : text ?? "";
 }

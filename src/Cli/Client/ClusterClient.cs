@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
@@ -40,7 +41,7 @@ public sealed class ClusterClient : IDisposable
     /// <exception cref="CliException">No node answers, or the answer is none of this product.</exception>
     public async Task<ClusterView> ReadAsync(CancellationToken cancellation)
     {
-        var status = (await Api.GetAsync("/patroni", cancellation)).Json as SettingMap;
+        var status = (await Api.GetAsync("/patroni", cancellation)).As<StatusResponse>();
         var isAlone = IsCutOff(status) && !await TurnToMajorityAsync(cancellation);
         if (isAlone)
         {
@@ -50,19 +51,19 @@ public sealed class ClusterClient : IDisposable
 
         // The node that was chosen: a quicker one may be cut off.
         var answer = await Api.TryGetAsync(Api.Nodes[0], "/cluster", cancellation) ?? await Api.GetAsync("/cluster", cancellation);
-        if (answer.Json is not SettingMap cluster || !answer.IsSuccess)
-        {
-            throw answer.Unexpected();
-        }
-
+        var cluster = answer.Require<ClusterResponse>();
         var view = Learn(cluster);
-        view = ClusterView.From(cluster, Identifier(status) ?? await LeadersIdentifierAsync(view, cancellation));
+        view = ClusterView.From(cluster, status?.DatabaseSystemIdentifier ?? await LeadersIdentifierAsync(view, cancellation));
         return view with
         {
             Scope = view.Scope.Length > 0 ? view.Scope : Scope ?? "",
-            HasNoQuorum = isAlone && ClusterView.Problems(status!).Any(static problem => problem.Code == ProblemCodes.NoQuorum),
+            HasNoQuorum = isAlone && status?.Raft?.Problems?.Any(static problem => problem.Code == ProblemCodes.NoQuorum) == true,
         };
     }
+
+    /// <summary>The status of a member; <c>null</c> when there is no member, or the member does not respond.</summary>
+    public Task<StatusResponse?> StatusAsync(ClusterMember? member, CancellationToken cancellation) =>
+        Api.TryReadAsync<StatusResponse>(member is null ? null : ClusterView.Api(member), "/patroni", cancellation);
 
     /// <summary>The dynamic configuration.</summary>
     /// <exception cref="CliException">There is none yet.</exception>
@@ -105,7 +106,7 @@ public sealed class ClusterClient : IDisposable
         while (true)
         {
             var isLast = isCutOff || Stopwatch.GetElapsedTime(start) >= ElectionPatience;
-            if (await Api.PreferAsync("/patroni", static answer => answer.Json is SettingMap status && !IsCutOff(status), silent, cancellation))
+            if (await Api.PreferAsync("/patroni", static answer => answer.As<StatusResponse>() is { } status && !IsCutOff(status), silent, cancellation))
             {
                 isCutOff = false;
                 return true;
@@ -118,7 +119,7 @@ public sealed class ClusterClient : IDisposable
             }
 
             // Only some of the nodes may have been named, maybe just the one that was started a moment ago.
-            if ((await Api.GetAsync("/cluster", cancellation)).Json is SettingMap cluster)
+            if ((await Api.GetAsync("/cluster", cancellation)).As<ClusterResponse>() is { } cluster)
             {
                 Learn(cluster);
             }
@@ -127,7 +128,7 @@ public sealed class ClusterClient : IDisposable
         }
     }
 
-    private ClusterView Learn(SettingMap cluster)
+    private ClusterView Learn(ClusterResponse cluster)
     {
         var view = ClusterView.From(cluster, null);
         Api.Learn(view.Members.Select(ClusterView.Api).OfType<Uri>());
@@ -139,13 +140,9 @@ public sealed class ClusterClient : IDisposable
         ? NodeKey.Of(RaftSecurity.Password(password, scope)) : null);
 
     // A node that knows no leader of the group tells the past. One that says nothing about it is another product, and is believed.
-    private static bool IsCutOff(SettingMap? status) =>
-        status?["raft"] is SettingMap raft && raft.Entries.Any(e => e.Key == "leader") && raft["leader"] is SettingNull or null;
-
-    private static string? Identifier(SettingMap? status) => SettingReader.Text(status?["database_system_identifier"]);
+    private static bool IsCutOff(StatusResponse? status) => status?.Raft?.Leader is { Value: null };
 
     // The first node may have no PostgreSQL (yet); the leader surely has one.
     private async Task<string?> LeadersIdentifierAsync(ClusterView view, CancellationToken cancellation) =>
-        view.Leader is { } leader && ClusterView.Api(leader) is { } api
-        ? Identifier((await Api.TryGetAsync(api, "/patroni", cancellation))?.Json as SettingMap) : null;
+        (await StatusAsync(view.Leader, cancellation))?.DatabaseSystemIdentifier;
 }

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Events;
 
 namespace Patroni.Raft.Cli.Client;
@@ -69,9 +68,9 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
     private async Task LearnAsync(Uri node, CancellationToken cancellation)
     {
         var answer = await api.TryGetAsync(node, "/state", cancellation) ?? throw new HttpRequestException("no connection");
-        if (answer.Json is not SettingMap document) return;
-        api.Learn(GroupSurvey.MembersIn(document).Select(member => member.Api).OfType<Uri>());
-        var now = SettingReader.Integer(document["generation"]) ?? 0;
+        if (answer.As<StateResponse>() is not { } state) return;
+        api.Learn(GroupSurvey.MembersIn(state).Select(member => member.Api).OfType<Uri>());
+        var now = state.Generation;
         if (generation > 0 && now > generation) await BeginAgainAsync(node, cancellation);
         generation = Math.Max(generation, now);
     }
@@ -80,11 +79,9 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
     private async Task BeginAgainAsync(Uri node, CancellationToken cancellation)
     {
         var answer = await api.TryGetAsync(node, "/events", cancellation) ?? throw new HttpRequestException("no connection");
-        var raised = ((answer.Json as SettingMap)?["events"] as SettingList)?.Items.OfType<SettingMap>()
-            .Where(
-                record => record["event"] is SettingMap happened && SettingReader.Text(happened["type"]) == "generation_raised"
-                    && SettingReader.Integer(happened["generation"]) > generation)
-            .Select(record => SettingReader.Integer(record["id"])).FirstOrDefault(id => id is not null);
+        if (!answer.IsSuccess) return;
+        var raised = ReplicatedState.ParseEvents(answer.Body).Events
+            .FirstOrDefault(record => record.Event is GenerationRaised next && next.Generation > generation)?.Id;
         if (raised is { } first && first <= last)
         {
             notice(
@@ -122,7 +119,7 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
                 case [':', ..] when await AnotherIsAheadAsync(node, cancellation):
                     return;
                 case not null when line.StartsWith("data: ", StringComparison.Ordinal):
-                    Take(JsonSerializer.Deserialize(line["data: ".Length..], StateJson.Default.EventRecord)!);
+                    Take(JsonSerializer.Deserialize(line["data: ".Length..], ReplicatedState.Json.EventRecord)!);
                     break;
             }
         }
@@ -149,8 +146,7 @@ public sealed class EventFeed(ApiClient api, Action<EventRecord> happened, Actio
     {
         foreach (var other in api.Nodes.Where(n => n != node))
         {
-            var answer = await api.TryGetAsync(other, "/events?limit=0", cancellation);
-            if (answer is { IsSuccess: true } && SettingReader.Integer((answer.Json as SettingMap)?["last_id"]) > last)
+            if ((await api.TryReadAsync<EventsResponse>(other, "/events?limit=0", cancellation))?.LastId > last)
             {
                 notice($"{node.Authority} is behind the other nodes. Trying another node, starting after event {last}.");
                 return true;

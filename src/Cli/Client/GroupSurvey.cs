@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Client;
@@ -18,13 +18,10 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     {
         var answer = await api.GetAsync("/raft/members", cancellation);
         // The list itself is for holders of the cluster's secret; who they are stands in the state, too.
-        if (answer.Status is 401 or 403) answer = await api.GetAsync("/state", cancellation);
-        if (answer.Json is not SettingMap document || !answer.IsSuccess)
-        {
-            throw answer.Unexpected();
-        }
-
-        var nodes = await AskAsync(api, MembersIn(document), cancellation);
+        var members = answer.Status is 401 or 403
+            ? MembersIn((await api.GetAsync("/state", cancellation)).Require<StateResponse>())
+            : MembersIn(answer.Require<RaftMembersResponse>());
+        var nodes = await AskAsync(api, members, cancellation);
         var voters = nodes.Where(node => !node.IsNonVoter).ToList();
         api.Learn(voters.Select(voter => voter.Api).OfType<Uri>());
         var best = nodes.Where(node => node.Status is not null).MaxBy(node => node.AppliedIndex);
@@ -37,32 +34,25 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     /// <summary>The voters in the terms of <see cref="Situations"/>.</summary>
     public ImmutableArray<VoterHealth> Health => [.. Voters.Select(voter => new VoterHealth(voter.Name, voter.Status is not null, voter.SeesLeader))];
 
-    /// <summary>The members that <c>GET /raft/members</c> or <c>GET /state</c> tells of; their status is not known yet.</summary>
-    internal static IEnumerable<SurveyedVoter> MembersIn(SettingMap document) => document["peers"] is SettingMap peers
-        ? peers.Entries.Select(
-            entry => entry.Value is SettingMap peer ? Member(peer, entry.Key, "raft_address", SettingReader.Text(peer["kind"]) != "witness") : null)
-            .OfType<SurveyedVoter>()
-        : Listed(document["members"]).Concat(Listed(document["non_voters"]).Select(node => node with { IsNonVoter = true }));
+    /// <summary>The nodes of the Raft group; their status is not known yet.</summary>
+    internal static IEnumerable<SurveyedVoter> MembersIn(StateResponse state) => state.Peers?.Select(static peer =>
+        Member(peer.Key, peer.Value.RaftAddress, peer.Value.ApiUrl, peer.Value.Kind != "witness", peer.Value.Voter == false)) ?? [];
 
-    private static IEnumerable<SurveyedVoter> Listed(SettingValue? list) => (list as SettingList)?.Items.OfType<SettingMap>().Select(member =>
-        Member(member, SettingReader.Text(member["name"]) ?? "", "address", SettingReader.Boolean(member["data"]) != false)) ?? [];
+    private static IEnumerable<SurveyedVoter> MembersIn(RaftMembersResponse group) =>
+    [
+        .. group.Members.Select(static node => Member(node.Name, node.Address, node.ApiUrl, node.Data, isNonVoter: false)),
+        .. (group.NonVoters ?? []).Select(static node => Member(node.Name, node.Address, node.ApiUrl, node.Data, isNonVoter: true)),
+    ];
 
     /// <summary>Asks these voters for their status, all at once.</summary>
     internal static Task<SurveyedVoter[]> AskAsync(ApiClient api, IEnumerable<SurveyedVoter> members, CancellationToken cancellation) =>
         Task.WhenAll(members.Select(member => AskAsync(api, member, cancellation)));
 
-    private static SurveyedVoter Member(SettingMap of, string name, string addressKey, bool hasData)
-    {
-        var address = SettingReader.Text(of[addressKey]) ?? "";
-        var api = Uri.TryCreate(SettingReader.Text(of["api_url"]), UriKind.Absolute, out var url) ? new Uri(url.GetLeftPart(UriPartial.Authority)) : null;
-        return new(name.Length > 0 ? name : address, address, api, hasData, null) { IsNonVoter = SettingReader.Boolean(of["voter"]) == false };
-    }
+    private static SurveyedVoter Member(string name, string address, string apiUrl, bool hasData, bool isNonVoter) =>
+        new(name.Length > 0 ? name : address, address, ClusterView.BaseAddress(apiUrl), hasData, null) { IsNonVoter = isNonVoter };
 
-    private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation)
-    {
-        var answer = member.Api is null ? null : await api.TryGetAsync(member.Api, "/patroni", cancellation);
-        return member with { Status = (answer?.Json as SettingMap)?["raft"] as SettingMap };
-    }
+    private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation) =>
+        member with { Status = (await api.TryReadAsync<StatusResponse>(member.Api, "/patroni", cancellation))?.Raft };
 }
 
 /// <summary>A voter and what it says of itself.</summary>
@@ -71,20 +61,17 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
 /// <param name="Api">Its API; <c>null</c> when it has not registered one.</param>
 /// <param name="HasData">Whether it has a PostgreSQL.</param>
 /// <param name="Status">The key <c>raft</c> of its status; <c>null</c> when it does not answer.</param>
-public sealed record SurveyedVoter(string Name, string Address, Uri? Api, bool HasData, SettingMap? Status)
+public sealed record SurveyedVoter(string Name, string Address, Uri? Api, bool HasData, AgentStatus? Status)
 {
     /// <summary>Whether the node does not count for the quorum.</summary>
     public bool IsNonVoter { get; init; }
 
     /// <summary>Whether it knows a leader of the group.</summary>
-    public bool SeesLeader => SettingReader.Text(Status?["leader"]) is { Length: > 0 };
+    public bool SeesLeader => Status?.Leader?.Value is { Length: > 0 };
 
     /// <summary>leader, follower, candidate or stopped; empty when it does not answer.</summary>
-    public string Role => SettingReader.Text(Status?["role"]) ?? "";
+    public string Role => Status?.Role ?? "";
 
     /// <summary>Highest log index that it applied; 0 when it does not answer.</summary>
-    public long AppliedIndex => SettingReader.Integer(Status?["applied_index"]) ?? 0;
-
-    /// <summary>A figure of its status.</summary>
-    public long? Figure(string key) => SettingReader.Integer(Status?[key]);
+    public long AppliedIndex => Status?.AppliedIndex ?? 0;
 }

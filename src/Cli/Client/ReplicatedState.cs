@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
+using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -10,32 +14,36 @@ namespace Patroni.Raft.Cli.Client;
 /// <summary>The replicated state and its events, read back from a node's API.</summary>
 public static class ReplicatedState
 {
+    /// <summary>The snapshot format, but unknown keys of a newer agent are ignored.</summary>
+    internal static StateJson Json { get; } = new(
+        new JsonSerializerOptions(StateJson.Default.Options) { UnmappedMemberHandling = JsonUnmappedMemberHandling.Skip });
+
     /// <summary>The parts of <c>GET /state</c> that explanations need, in the core's own types.</summary>
     /// <exception cref="CliException">The answer is none of this product, or of another version.</exception>
     public static ClusterState Parse(string json)
     {
+        if (ApiJson.Read<StateResponse>(json) is not
+            { Lifecycle: { } lifecycle, Config: { } config, SyncSet: { } sync, Members: { } members, Peers: { } peers } state)
+            throw CannotParse("/state");
         try
         {
-            using JsonDocument document = JsonDocument.Parse(json);
-            JsonElement root = document.RootElement;
             return new()
             {
-                Leadership = root.GetProperty("lifecycle").Deserialize(StateJson.Default.Leadership)!,
-                SystemIdentifier = ulong.TryParse(root.GetProperty("initialize").GetString(), out ulong identifier) ? identifier : 0,
-                Generation = root.GetProperty("generation").GetUInt32(),
-                AppliedIndex = root.GetProperty("revision").GetInt64(),
-                Config = new(root.GetProperty("config").GetRawText(), root.GetProperty("config_version").GetInt64()),
-                Sync = root.GetProperty("sync_set").Deserialize(StateJson.Default.SyncState)!,
-                Handover = Handover(root.GetProperty("failover")),
-                Members = root.GetProperty("members").EnumerateObject()
-                    .Select(static member => member.Value.GetProperty("raft").Deserialize(StateJson.Default.Member)!)
-                    .ToImmutableSortedDictionary(static member => member.Name, static member => member),
-                Peers = root.GetProperty("peers").EnumerateObject().Select(Peer).ToImmutableSortedDictionary(static peer => peer.Name, static peer => peer),
+                Leadership = lifecycle.Deserialize(Json.Leadership)!,
+                SystemIdentifier = ulong.TryParse(state.Initialize, out ulong identifier) ? identifier : 0,
+                Generation = state.Generation,
+                AppliedIndex = state.Revision,
+                Config = new(SettingJson.Write(config), state.ConfigVersion),
+                Sync = sync.Deserialize(Json.SyncState)!,
+                Handover = state.Failover is { } request ? Handover(request) : null,
+                Members = members.Values.Select(Member).ToImmutableSortedDictionary(static member => member.Name, static member => member),
+                Peers = peers.Select(static peer => Peer(peer.Key, peer.Value))
+                    .ToImmutableSortedDictionary(static peer => peer.Name, static peer => peer),
             };
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        catch (Exception error) when (IsMalformed(error))
         {
-            throw new CliException($"Cannot parse the node's response to GET /state. {RequestFailure.VersionAdvice}");
+            throw CannotParse("/state");
         }
     }
 
@@ -43,35 +51,39 @@ public static class ReplicatedState
     /// <exception cref="CliException">The answer is none of this product, or of another version.</exception>
     public static (ImmutableArray<EventRecord> Events, long LastId) ParseEvents(string json)
     {
+        var response = ApiJson.Read<EventsResponse>(json) ?? throw CannotParse("/events");
         try
         {
-            using JsonDocument document = JsonDocument.Parse(json);
-            JsonElement root = document.RootElement;
-            return ([.. root.GetProperty("events").EnumerateArray().Select(static record => record.Deserialize(StateJson.Default.EventRecord)!)],
-                root.GetProperty("last_id").GetInt64());
+            return ([.. response.Events.Select(static record => record.Deserialize(Json.EventRecord)!)], response.LastId);
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or NotSupportedException
-            or FormatException)
+        catch (Exception error) when (IsMalformed(error))
         {
-            throw new CliException($"Cannot parse the node's response to GET /events. {RequestFailure.VersionAdvice}");
+            throw CannotParse("/events");
         }
     }
 
-    private static Peer Peer(JsonProperty peer) =>
-        new(new(peer.Name), peer.Value.GetProperty("raft_address").GetString()!, peer.Value.GetProperty("api_url").GetString()!,
-        peer.Value.GetProperty("kind").GetString() == "witness" ? PeerKind.Witness : PeerKind.Data)
-        { IsNonVoter = peer.Value.TryGetProperty("voter", out JsonElement voter) && !voter.GetBoolean() };
+    private static bool IsMalformed(Exception error) =>
+        error is JsonException or InvalidOperationException or NotSupportedException or FormatException;
 
-    private static HandoverRequest? Handover(JsonElement request)
-    {
-        if (request.ValueKind != JsonValueKind.Object) return null;
-        string? at = Text(request, "scheduled_at");
-        return new(Text(request, "kind") == "failover" ? HandoverKind.Failover : HandoverKind.Switchover, Node(request, "leader"), Node(request, "member"),
-            at is null ? null : DateTimeOffset.Parse(at, System.Globalization.CultureInfo.InvariantCulture).ToUnixTimeMilliseconds(), at,
-            request.GetProperty("request").GetInt64());
-    }
+    private static CliException CannotParse(string path) => new($"Cannot parse the node's response to GET {path}. {RequestFailure.VersionAdvice}");
 
-    private static NodeName? Node(JsonElement map, string key) => Text(map, key) is { } name ? new NodeName(name) : null;
+    /// <summary>An agent of feature level 2 sends no <c>raft</c>.</summary>
+    private static Member Member(MemberKey key) => key.Raft?.Deserialize(Json.Member) ?? new(
+        new(key.Name),
+        key.Presence == nameof(MemberPresence.Alive) ? MemberPresence.Alive : MemberPresence.Silent,
+        key.Report?.Deserialize(Json.MemberReport) ?? throw new JsonException(),
+        key.LastTouchIndex);
 
-    private static string? Text(JsonElement map, string key) => map.TryGetProperty(key, out JsonElement value) ? value.GetString() : null;
+    private static Peer Peer(string name, PeerInfo peer) =>
+        new(new(name), peer.RaftAddress, peer.ApiUrl, peer.Kind == "witness" ? PeerKind.Witness : PeerKind.Data) { IsNonVoter = peer.Voter == false };
+
+    private static HandoverRequest Handover(FailoverKey request) => new(
+        request.Kind == "failover" ? HandoverKind.Failover : HandoverKind.Switchover,
+        Node(request.Leader),
+        Node(request.Member),
+        request.ScheduledAt is { } at ? DateTimeOffset.Parse(at, CultureInfo.InvariantCulture).ToUnixTimeMilliseconds() : null,
+        request.ScheduledAt,
+        request.Request);
+
+    private static NodeName? Node(string? name) => name is null ? null : new NodeName(name);
 }

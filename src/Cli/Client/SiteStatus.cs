@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Client;
@@ -33,25 +33,20 @@ public sealed record SiteStatus(string Name, string SystemIdentifier, string Fol
     public bool AppliesLate { get; init; }
 
     /// <summary>Asks a node; null when it does not answer, or is of a version that does not know it.</summary>
-    public static async Task<SiteStatus?> OfAsync(ClusterClient cluster, SettingMap? member, CancellationToken cancellation) =>
-        member is not null && ClusterView.Api(member) is { } api
-        && await cluster.Api.TryGetAsync(api, "/site", cancellation) is { IsSuccess: true, Json: SettingMap document } && document["follows"] is not null
-            ? From(document)
+    public static async Task<SiteStatus?> OfAsync(ClusterClient cluster, ClusterMember? member, CancellationToken cancellation) =>
+        member is not null
+        && await cluster.Api.TryReadAsync<SiteResponse>(ClusterView.Api(member), "/site", cancellation) is { Follows.Length: > 0 } site
+            ? From(site)
             : null;
 
-    private static SiteStatus From(SettingMap site) => new(
-        Text(site, "name"), Text(site, "database_system_identifier"), Text(site, "follows"), Number(site, "timeline"), At(site, "position"),
-        SettingReader.Text(site["token"]),
-        site["remote"] is SettingMap remote
-            ? new(Text(remote, "address"), Text(remote, "problem"), SettingReader.Boolean(remote["writable"]) == true,
-                Text(remote, "database_system_identifier"), Number(remote, "timeline"), At(remote, "position"))
-            { Refusal = Text(remote, "refusal") }
+    private static SiteStatus From(SiteResponse site) => new(
+        site.Name, site.DatabaseSystemIdentifier ?? "", site.Follows, site.Timeline ?? 0, At(site.Position), site.Token,
+        site.Remote is { } remote
+            ? new(remote.Address ?? "", remote.Problem?.Value ?? "", remote.Writable == true,
+                remote.DatabaseSystemIdentifier ?? "", remote.Timeline ?? 0, At(remote.Position))
+            { Refusal = remote.Refusal ?? "" }
             : null)
-    { Replayed = At(site, "replayed"), AppliesLate = SettingReader.Boolean(site["applies_late"]) == true };
+    { Replayed = At(site.Replayed), AppliesLate = site.AppliesLate == true };
 
-    private static string Text(SettingMap map, string key) => SettingReader.Text(map[key]) ?? "";
-
-    private static long Number(SettingMap map, string key) => SettingReader.Integer(map[key]) ?? 0;
-
-    private static Lsn At(SettingMap map, string key) => Lsn.TryParse(SettingReader.Text(map[key]), out var lsn) ? lsn : default;
+    private static Lsn At(string? text) => Lsn.TryParse(text, out var lsn) ? lsn : default;
 }

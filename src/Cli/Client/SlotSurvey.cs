@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Client;
@@ -7,10 +8,13 @@ namespace Patroni.Raft.Cli.Client;
 /// <param name="Member">Its name.</param>
 /// <param name="Api">Its API.</param>
 /// <param name="Slots">The entries of <c>GET /slots</c>; null when it does not answer, or is of a version that does not know it.</param>
-public sealed record MemberSlots(string Member, Uri Api, ImmutableArray<SettingMap>? Slots)
+public sealed record MemberSlots(string Member, Uri Api, IReadOnlyList<SlotInfo>? Slots)
 {
     /// <summary>Since when the member does not report, so that nobody asked it; null for one that does.</summary>
     public string? AbsentSince { get; init; }
+
+    /// <summary>The slots as the member sent them, including keys that this version does not know.</summary>
+    public SettingValue? AsSent { get; init; }
 }
 
 /// <summary>The replication slots of a cluster: every member knows its own.</summary>
@@ -19,18 +23,20 @@ public static class SlotSurvey
     /// <summary>Asks all members that report at once; the others are named.</summary>
     public static async Task<ImmutableArray<MemberSlots>> TakeAsync(ClusterClient cluster, ClusterView view, CancellationToken cancellation)
     {
-        var members = view.Members.Select(m => (Name: ClusterView.Name(m), Api: ClusterView.Api(m))).Where(m => m.Api is not null).ToList();
-        var asked = members.Select(async m => new MemberSlots(m.Name, m.Api!, await ReadAsync(m.Api!)));
+        var members = view.Members.Select(m => (Name: m.Name, Api: ClusterView.Api(m))).Where(m => m.Api is not null).ToList();
+        var asked = members.Select(m => ReadAsync(m.Name, m.Api!));
         var absent = view.All.Where(static m => ClusterView.AbsentSince(m) is not null)
-            .Select(static m => new MemberSlots(ClusterView.Name(m), ClusterView.Api(m)!, null) { AbsentSince = ClusterView.AbsentSince(m) })
+            .Select(static m => new MemberSlots(m.Name, ClusterView.Api(m)!, null) { AbsentSince = ClusterView.AbsentSince(m) })
             .Where(static m => m.Api is not null);
         return [.. await Task.WhenAll(asked), .. absent];
 
-        async Task<ImmutableArray<SettingMap>?> ReadAsync(Uri api) =>
-            await cluster.Api.TryGetAsync(api, "/slots", cancellation) is { IsSuccess: true, Json: SettingMap document }
-            && document["slots"] is SettingList list
-                ? [.. list.Items.OfType<SettingMap>()]
-                : null;
+        async Task<MemberSlots> ReadAsync(string name, Uri api)
+        {
+            var answer = await cluster.Api.TryGetAsync(api, "/slots", cancellation);
+            return answer?.As<SlotsResponse>() is { } response
+                ? new(name, api, response.Slots) { AsSent = (answer.Json as SettingMap)?["slots"] }
+                : new(name, api, null);
+        }
     }
 
     /// <summary>
@@ -43,30 +49,27 @@ public static class SlotSurvey
     public static ImmutableArray<string> LostFeeds(ImmutableArray<MemberSlots> slots, string leader, IReadOnlyCollection<string> candidates)
     {
         var told = slots.FirstOrDefault(m => m.Member == leader)?.Slots;
-        var feeds = told?.Where(s => Text(s, "type") == "logical") ?? [];
+        var feeds = told?.Where(s => s.Type == "logical") ?? [];
         return
         [
             .. told is null ? [$"{leader} did not report its slots, so logical replication slots were not checked"] : Array.Empty<string>(),
             .. from feed in feeds
                let lacking = slots.Where(m => candidates.Contains(m.Member) && m.Slots is { } own
-                   && !own.Any(s => Text(s, "name") == Text(feed, "name") && Text(s, "type") == "logical"))
+                   && !own.Any(s => s.Name == feed.Name && s.Type == "logical"))
                    .Select(m => m.Member).ToList()
                where lacking.Count > 0
-               select $"logical replication slot {Text(feed, "name")} (database {Text(feed, "database")}) will be lost if "
+               select $"logical replication slot {feed.Name} (database {feed.Database?.Value}) will be lost if "
                    + $"{string.Join(" or ", lacking)} takes over: the slot does not exist there",
             .. from member in slots.Where(m => candidates.Contains(m.Member))
                from slot in member.Slots ?? []
-               where SettingReader.Boolean(slot["ready"]) == false && Text(slot, "type") == "logical"
-               select $"logical replication slot {Text(slot, "name")} (database {Text(slot, "database")}) may be lost or "
-                   + $"miss changes if {member.Member} takes over: {Text(slot, "note")}",
+               where slot.Ready == false && slot.Type == "logical"
+               select $"logical replication slot {slot.Name} (database {slot.Database?.Value}) may be lost or "
+                   + $"miss changes if {member.Member} takes over: {slot.Note}",
             .. from member in slots.Where(m => candidates.Contains(m.Member))
                from slot in member.Slots ?? []
-               where SettingReader.Boolean(slot["ready"]) == false && Text(slot, "type") != "logical"
-               select $"the consumer of replication slot {Text(slot, "name")} will get an error if {member.Member} takes "
+               where slot.Ready == false && slot.Type != "logical"
+               select $"the consumer of replication slot {slot.Name} will get an error if {member.Member} takes "
                    + $"over: the consumer has not reached the start of the slot's copy on {member.Member}",
         ];
     }
-
-    /// <summary>A text of an entry; empty when it has none.</summary>
-    public static string Text(SettingMap slot, string key) => SettingReader.Text(slot[key]) ?? "";
 }

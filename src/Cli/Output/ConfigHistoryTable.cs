@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -9,18 +10,17 @@ public static class ConfigHistoryTable
     private static readonly string[] Columns = ["Version", "Time", "By", "From", "Reason", "Change"];
 
     /// <summary>Renders the versions of <c>GET /config/history</c>, oldest first; ends with a line break.</summary>
-    public static string Render(string scope, IReadOnlyList<SettingMap> versions)
+    public static string Render(string scope, IReadOnlyList<ConfigVersionInfo> versions)
     {
         var rows = new List<IReadOnlyList<string>>();
         SettingMap? before = null;
         foreach (var version in versions)
         {
-            var (by, config) = (version.Section("by"), version.Section("config"));
-            string Text(string key) => SettingReader.Text(by[key]) ?? "";
-            var names = new[] { Text("login"), Text("user") }.Where(static name => name.Length > 0).ToList();
+            var (by, config) = (version.By ?? new(), version.Config);
+            var names = new[] { by.Login, by.User }.Where(static name => name.Length > 0).ToList();
             rows.Add(
-                [SettingReader.Text(version["version"]) ?? "", ApiTime.Text(version["time"]),
-                    names.Count == 2 ? $"{names[0]} ({names[1]})" : string.Concat(names), Text("address"), Text("reason"),
+                [$"{version.Version}", ApiTime.Text(version.Time),
+                    names.Count == 2 ? $"{names[0]} ({names[1]})" : string.Concat(names), by.Address, by.Reason,
                 before is null ? "" : string.Join('\n', Changes(before, config))]);
             before = config;
         }

@@ -1,4 +1,6 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Configuration;
+using static Patroni.Raft.Cli.Output.Cells;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -8,10 +10,9 @@ public static class HistoryTable
     private static readonly string[] Columns = ["TL", "LSN", "Reason", "Timestamp", "New Leader"];
 
     /// <summary>Renders the answer of <c>GET /history</c>; ends with a line break.</summary>
-    public static string Render(SettingList history, string format)
+    public static string Render(IReadOnlyList<HistoryRow> history, string format)
     {
-        var rows = history.Items.OfType<SettingList>()
-            .Select(r => Columns.Select((_, i) => i < r.Items.Length ? r.Items[i] : new SettingScalar("", SettingScalarKind.Text)).ToArray()).ToList();
+        var rows = history.Select(static row => new[] { Of(row.Timeline), Of(row.Lsn), Of(row.Reason), Of(row.Time), Of(row.NewLeader) }).ToList();
         var objects = new SettingList([.. rows.Select(r => new SettingMap([.. Columns.Zip(r).Select(c => new SettingEntry(c.First, c.Second, 0))]))]);
         var texts = rows.Select(r => (IReadOnlyList<string>)[.. r.Select(v => SettingReader.Text(v) ?? "")]).ToList();
         return format switch

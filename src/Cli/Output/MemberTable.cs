@@ -1,7 +1,8 @@
-using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using static Patroni.Raft.Cli.Output.Cells;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -43,12 +44,12 @@ public static class MemberTable
     public static string Render(ClusterView view, MemberFormat format, bool extended, bool colors = false, string? site = null)
     {
         var sites = view.All.Select(Site).Distinct().ToList();
-        var members = format == MemberFormat.Topology ? Topology.Order(view.All) : [.. view.All.Select(m => (ClusterView.Name(m), m))];
+        var members = format == MemberFormat.Topology ? Topology.Order(view.All) : [.. view.All.Select(m => (m.Name, m))];
         members = site is null ? members : [.. members.Where(m => Site(m.Member) == site)];
-        var columns = Columns.Concat(Extended.Where(c => extended || view.All.Any(m => m["host"] is not null && IsSet(m[Key(c)])))).ToArray();
+        var columns = Columns.Concat(Extended.Where(c => extended || view.All.Any(m => m.Host is not null && IsSet(m, c)))).ToArray();
         // One site for all stands in the title.
         if (sites.Count > 1) columns = [columns[0], "Site", .. columns[1..]];
-        if (view.All.Any(m => IsSet(m["vip"]))) columns = [.. columns, "VIP"];
+        if (view.All.Any(m => m.Vip is { Length: > 0 })) columns = [.. columns, "VIP"];
         if (view.All.Any(ClusterView.IsNonVoter)) columns = [.. columns, "Voter"];
         // A sentence would tear a table apart: it stands below.
         var drawn = format is MemberFormat.Pretty or MemberFormat.Topology;
@@ -92,22 +93,28 @@ public static class MemberTable
     private static SettingList Objects(string[] columns, List<SettingValue[]> rows) => new([.. rows.Select(r => new SettingMap(
         [.. columns.Zip(r).Where(c => Text(c.Second, MemberFormat.Json).Length > 0).Select(c => new SettingEntry(c.First, c.Second, 0))]))]);
 
-    private static SettingValue Cell(ClusterView view, SettingMap member, string name, string column, MemberFormat format, bool withPort) => column switch
+    private static SettingValue Cell(ClusterView view, ClusterMember member, string name, string column, MemberFormat format, bool withPort) => column switch
     {
         "Cluster" => Of(view.Scope),
         "Member" => Of(name),
         "Host" => Of(Host(member, withPort)),
-        "Role" => Of(Title(ClusterView.Role(member))),
-        "TL" => member["timeline"] ?? Of(""),
-        "Receive LSN" or "Replay LSN" => member[Key(column)] ?? Of(""),
-        "Receive Lag" or "Replay Lag" => Lag(member[Key(column)]),
-        "Pending restart" => Of(SettingReader.Boolean(member["pending_restart"]) == true ? "*" : ""),
+        "Role" => Of(Title(member.Role)),
+        "State" => Of(member.State),
+        "TL" => Of(member.Timeline),
+        "Receive LSN" => Of(member.ReceiveLsn),
+        "Replay LSN" => Of(member.ReplayLsn),
+        "Receive Lag" => Megabytes(member.ReceiveLag),
+        "Replay Lag" => Megabytes(member.ReplayLag),
+        "Pending restart" => Of(member.PendingRestart == true ? "*" : ""),
         "Pending restart reason" => Of(Reasons(member, format)),
         "Scheduled restart" => Of(Schedule(member)),
         "Voter" => Of(ClusterView.IsNonVoter(member) ? "no" : "yes"),
         "Note" => Of(Note(member)),
         "Problems" => Of(Codes(member)),
-        _ => member[Key(column)] ?? Of(""),
+        "Tags" => member.Tags ?? Of(""),
+        "Site" => Of(member.Site),
+        "VIP" => Of(member.Vip),
+        _ => throw new ArgumentOutOfRangeException(nameof(column), column, null),
     };
 
     private static string Text(SettingValue value, MemberFormat format) => value switch
@@ -119,101 +126,87 @@ public static class MemberTable
         _ => YamlText.Flow(value),
     };
 
-    private static string Host(SettingMap member, bool withPort)
+    private static string Host(ClusterMember member, bool withPort)
     {
-        var host = SettingReader.Text(member["host"]) ?? "";
-        return withPort && host.Length > 0 && SettingReader.Text(member["port"]) is { } port ? $"{host}:{port}" : host;
+        var host = member.Host ?? "";
+        return withPort && host.Length > 0 && member.Port is { } port ? $"{host}:{port}" : host;
     }
 
     // host:port as soon as a port is unusual, or two members share a host.
     private static bool WithPort(ClusterView view)
     {
-        var withHost = view.All.Where(m => m["host"] is not null).ToList();
-        return withHost.Any(m => SettingReader.Integer(m["port"]) is { } port && port != 5432)
-            || withHost.Select(m => SettingReader.Text(m["host"])).Distinct().Count() < withHost.Count;
+        var withHost = view.All.Where(m => m.Host is not null).ToList();
+        return withHost.Any(m => m.Port is { } port && port != 5432)
+            || withHost.Select(m => m.Host).Distinct().Count() < withHost.Count;
     }
 
-    private static SettingValue Lag(SettingValue? bytes) => bytes is SettingScalar { Kind: SettingScalarKind.Number } && SettingReader.Integer(bytes) is { } lag
-        ? new SettingScalar(Math.Round(lag / 1024d / 1024, MidpointRounding.ToEven).ToString(CultureInfo.InvariantCulture), SettingScalarKind.Number)
-        : SettingReader.Text(bytes) == "unknown" ? Of("") : bytes ?? Of("");
+    private static SettingValue Megabytes(Lag? lag) =>
+        Of(lag?.Bytes is { } bytes ? (long?)Math.Round(bytes / 1024d / 1024, MidpointRounding.ToEven) : null);
 
-    private static string Reasons(SettingMap member, MemberFormat format) => string.Join('\n', member.Section("pending_restart_reason").Entries.Select(e =>
+    private static string Reasons(ClusterMember member, MemberFormat format) => string.Join('\n', member.PendingRestartReason?.Select(e =>
     {
-        var values = e.Value as SettingMap ?? SettingMap.Empty;
-        var text = $"{e.Key}: {SettingReader.Text(values["old_value"])}->{SettingReader.Text(values["new_value"])}";
+        var text = $"{e.Key}: {e.Value.OldValue}->{e.Value.NewValue}";
         return format is MemberFormat.Pretty or MemberFormat.Topology && text.Length > 50 ? e.Key + ": [hidden - too long]" : text;
-    }));
+    }) ?? []);
 
-    private static string Schedule(SettingMap member)
+    private static string Schedule(ClusterMember member) => member.ScheduledRestart is { PostgresVersion: { } version } restart
+        ? $"{restart.Schedule} if version < {version}"
+        : member.ScheduledRestart?.Schedule ?? "";
+
+    private static string Site(ClusterMember member) => member.Site ?? "";
+
+    private static string Note(ClusterMember member) => string.Join("; ", new[]
     {
-        var restart = member.Section("scheduled_restart");
-        var at = SettingReader.Text(restart["schedule"]) ?? "";
-        return SettingReader.Text(restart["postgres_version"]) is { } version ? $"{at} if version < {version}" : at;
-    }
-
-    private static string Site(SettingMap member) => SettingReader.Text(member["site"]) ?? "";
-
-    private static string Note(SettingMap member) => string.Join("; ", new[]
-    {
-        ClusterView.AbsentSince(member) is { } since ? $"not reporting since {ApiTime.Text(since)}" : SettingReader.Text(member.Section("raft")["note"]) ?? "",
+        ClusterView.AbsentSince(member) is { } since ? $"not reporting since {ApiTime.Text(since)}" : member.Raft?.Note ?? "",
     }.Concat(Orders(member)).Where(static note => note.Length > 0));
 
-    private static string Codes(SettingMap member) =>
+    private static string Codes(ClusterMember member) =>
         string.Join(',', ClusterView.Problems(member).Select(static problem => problem.Code).Where(static code => code != ProblemCodes.Unclassified));
 
     /// <summary>What operators ordered of a member, a phrase each.</summary>
-    public static IEnumerable<string> Orders(SettingMap member) =>
-        new[] { Order(member, "maintenance", "in maintenance"), Order(member, "fence", "fenced") }.Where(static order => order.Length > 0);
+    public static IEnumerable<string> Orders(ClusterMember member) =>
+        new[] { Order(member.Raft?.Maintenance, "in maintenance"), Order(member.Raft?.Fence, "fenced") }.Where(static order => order.Length > 0);
 
     /// <summary>What an operator ordered of a member, by whom, until when and why.</summary>
-    private static string Order(SettingMap member, string key, string words)
+    private static string Order(ModeInfo? order, string words)
     {
-        if (member.Section("raft")[key] is not SettingMap order)
-        {
-            return "";
-        }
-
-        string Part(string name, string before) => SettingReader.Text(order[name]) is { Length: > 0 } text ? before + text : "";
-        var until = order["until"] is SettingScalar end ? " until " + ApiTime.Text(end) : "";
-        return words + Part("by", " by ") + until + Part("reason", ": ");
+        if (order is null) return "";
+        static string Part(string before, string? text) => text is { Length: > 0 } ? before + text : "";
+        return words + Part(" by ", order.By) + Part(" until ", ApiTime.Text(order.Until)) + Part(": ", order.Reason);
     }
 
     private static string Notes(ClusterView view) =>
-        string.Concat(view.All.SelectMany(static m => NoteLines(m).Select(line => $" {ClusterView.Name(m)}: {line}\n")));
+        string.Concat(view.All.SelectMany(static m => NoteLines(m).Select(line => $" {m.Name}: {line}\n")));
 
-    private static IEnumerable<string> NoteLines(SettingMap member) => Codes(member).Length > 0
+    private static IEnumerable<string> NoteLines(ClusterMember member) => Codes(member).Length > 0
         ? ClusterView.Problems(member).Select(static problem => problem.Describe()).Concat(Orders(member))
         : Note(member) is { Length: > 0 } note ? [note] : [];
 
-    private static string ServiceInfo(SettingMap cluster)
+    private static string ServiceInfo(ClusterResponse cluster)
     {
         var lines = new List<string>();
-        if (SettingReader.Boolean(cluster["pause"]) == true)
+        if (cluster.Pause == true)
         {
             lines.Add(" Maintenance mode: on");
         }
 
-        if (cluster["scheduled_switchover"] is SettingMap scheduled)
+        if (cluster.ScheduledSwitchover is { } scheduled)
         {
-            lines.Add(" Switchover scheduled at: " + SettingReader.Text(scheduled["at"]));
-            lines.AddRange(new[] { "from", "to" }.Where(k => scheduled[k] is not null).Select(k => $"{k,24}: {SettingReader.Text(scheduled[k])}"));
+            lines.Add(" Switchover scheduled at: " + scheduled.At);
+            if (scheduled.From is { } from) lines.Add($"{"from",24}: {from}");
+            if (scheduled.To is { } to) lines.Add($"{"to",24}: {to}");
         }
 
         return string.Concat(lines.Select(l => l + "\n"));
     }
 
-    private static bool IsSet(SettingValue? value) => value switch
+    private static bool IsSet(ClusterMember member, string extendedColumn) => extendedColumn switch
     {
-        null or SettingNull => false,
-        SettingMap map => map.Entries.Length > 0,
-        SettingScalar { Kind: SettingScalarKind.Boolean } => SettingReader.Boolean(value) == true,
-        SettingScalar scalar => scalar.Text.Length > 0,
-        _ => true,
+        "Pending restart" => member.PendingRestart == true,
+        "Pending restart reason" => member.PendingRestartReason is { Count: > 0 },
+        "Scheduled restart" => member.ScheduledRestart is not null,
+        _ => member.Tags is { Entries.Length: > 0 },
     };
-
-    private static string Key(string column) => column.ToLowerInvariant().Replace(' ', '_');
-
-    private static SettingScalar Of(string text) => new(text, SettingScalarKind.Text);
 
     /// <summary>A role as tables show it: <c>Sync Standby</c> for <c>sync_standby</c>.</summary>
     public static string Title(string role) => string.Join(' ', role.Split('_').Select(w => w.Length == 0 ? w : char.ToUpperInvariant(w[0]) + w[1..]));

@@ -1,6 +1,8 @@
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using static Patroni.Raft.Cli.Output.Cells;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -13,11 +15,16 @@ public static class RaftStatusTable
 
     /// <summary>Renders what was asked of all voters; ends with a line break.</summary>
     /// <param name="survey">The voters' own words.</param>
-    /// <param name="members">The answer of <c>GET /raft/members</c> of the group's leader, else of any node.</param>
+    /// <param name="members">The answer of <c>GET /raft/members</c> of the group's leader, else of any node; null without one.</param>
     /// <param name="format">pretty, tsv, json or yaml.</param>
-    public static string Render(GroupSurvey survey, SettingMap members, string format)
+    public static string Render(GroupSurvey survey, RaftMembersResponse? members, string format)
     {
-        var document = Document(survey, members);
+        var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
+        var commit = leader?.Status?.CommitIndex ?? survey.Voters.Max(v => v.Status?.CommitIndex);
+        var contacts = (members?.Members ?? []).Concat(members?.NonVoters ?? []).ToLookup(m => m.Address, m => m.LastSeenMs);
+        List<Row> nodes = [.. survey.Voters.Concat(survey.NonVoters).Select(v => new Row(
+            v, v.Status is null || commit is null ? null : Math.Max(0, commit.Value - v.AppliedIndex), contacts[v.Address].FirstOrDefault()))];
+        var document = Document(survey, members?.ClusterId, leader, commit, nodes);
         if (format is "json")
         {
             return PythonJson.Write(document) + "\n";
@@ -28,53 +35,48 @@ public static class RaftStatusTable
             return YamlText.Block(document) + "\n";
         }
 
-        var rows = RaftTable.Nodes(document).Select(m => (IReadOnlyList<string>)[
-            Text(m, "name"), Text(m, "address"), Role(m), Text(m, "term"), Text(m, "commit_index"), Text(m, "applied_index"), Text(m, "lag"), Contact(m)])
-            .ToList();
+        var rows = nodes.Select(static row => (IReadOnlyList<string>)[
+            row.Node.Name, row.Node.Address, Role(row.Node), $"{row.Node.Status?.Term}", $"{row.Node.Status?.CommitIndex}",
+            $"{row.Node.Status?.AppliedIndex}", $"{row.Lag}", RaftTable.Age(row.LastContactMs)]).ToList();
         if (format == "tsv")
         {
             return string.Concat(rows.Prepend([.. Columns.Select(c => c.Name)]).Select(r => string.Join('\t', r) + "\n"));
         }
 
-        var table = PrettyTable.Draw($" Raft group: {Text(document, "cluster_id")} ", Columns, rows);
-        return $"{table}\n{Verdict(survey, document)}\n";
+        var table = PrettyTable.Draw($" Raft group: {members?.ClusterId} ", Columns, rows);
+        return $"{table}\n{Verdict(survey, leader)}\n";
     }
 
-    private static SettingMap Document(GroupSurvey survey, SettingMap members)
+    private static SettingMap Document(GroupSurvey survey, string? clusterId, SurveyedVoter? leader, long? commit, List<Row> nodes)
     {
-        var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
-        var commit = leader?.Figure("commit_index") ?? survey.Voters.Max(v => v.Figure("commit_index"));
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null);
-        var contacts = RaftTable.Nodes(members).ToLookup(m => SettingReader.Text(m["address"]) ?? "", m => m["last_seen_ms"]);
-        SettingList List(IEnumerable<SurveyedVoter> nodes) => new([.. nodes.Select(v => Member(v, commit, contacts[v.Address].FirstOrDefault()))]);
         var document = SettingMap.Empty
-            .With("cluster_id", Scalar(SettingReader.Text(members["cluster_id"]) ?? ""))
-            .With("leader", leader is null ? new SettingNull() : Scalar(leader.Name))
-            .With("term", Number(leader?.Figure("term") ?? survey.Voters.Max(v => v.Figure("term"))))
-            .With("commit_index", Number(commit))
-            .With("voters", Number(voters))
-            .With("answering", Number(answering))
-            .With("votes_needed", Number(VoterArithmetic.Majority(voters)))
-            .With(
-                "quorum", new SettingScalar(leader is not null && answering >= VoterArithmetic.Majority(voters) ? "true" : "false", SettingScalarKind.Boolean))
-            .With("may_lose", Number(Math.Max(0, answering - VoterArithmetic.Majority(voters))))
-            .With("members", List(survey.Voters));
-        return survey.NonVoters.IsEmpty ? document : document.With("non_voters", List(survey.NonVoters));
+            .With("cluster_id", Of(clusterId))
+            .With("leader", leader is null ? new SettingNull() : Of(leader.Name))
+            .With("term", Of(leader?.Status?.Term ?? survey.Voters.Max(v => v.Status?.Term)))
+            .With("commit_index", Of(commit))
+            .With("voters", Of(voters))
+            .With("answering", Of(answering))
+            .With("votes_needed", Of(VoterArithmetic.Majority(voters)))
+            .With("quorum", Of(leader is not null && answering >= VoterArithmetic.Majority(voters)))
+            .With("may_lose", Of(Math.Max(0, answering - VoterArithmetic.Majority(voters))))
+            .With("members", new SettingList([.. nodes.Take(voters).Select(Member)]));
+        return survey.NonVoters.IsEmpty ? document : document.With("non_voters", new SettingList([.. nodes.Skip(voters).Select(Member)]));
     }
 
-    private static SettingMap Member(SurveyedVoter voter, long? commit, SettingValue? contact) => SettingMap.Empty
-        .With("name", Scalar(voter.Name))
-        .With("address", Scalar(voter.Address))
-        .With("data", new SettingScalar(voter.HasData ? "true" : "false", SettingScalarKind.Boolean))
-        .With("answers", new SettingScalar(voter.Status is not null ? "true" : "false", SettingScalarKind.Boolean))
-        .With("role", Scalar(voter.Role))
-        .With("term", Number(voter.Figure("term")))
-        .With("commit_index", Number(voter.Figure("commit_index")))
-        .With("applied_index", Number(voter.Figure("applied_index")))
-        .With("lag", Number(voter.Status is null || commit is null ? null : Math.Max(0, commit.Value - voter.AppliedIndex)))
-        .With("last_contact_ms", contact ?? new SettingNull());
+    private static SettingMap Member(Row row) => SettingMap.Empty
+        .With("name", Of(row.Node.Name))
+        .With("address", Of(row.Node.Address))
+        .With("data", Of(row.Node.HasData))
+        .With("answers", Of(row.Node.Status is not null))
+        .With("role", Of(row.Node.Role))
+        .With("term", Of(row.Node.Status?.Term))
+        .With("commit_index", Of(row.Node.Status?.CommitIndex))
+        .With("applied_index", Of(row.Node.Status?.AppliedIndex))
+        .With("lag", Of(row.Lag))
+        .With("last_contact_ms", Of(row.LastContactMs));
 
-    private static string Verdict(GroupSurvey survey, SettingMap document)
+    private static string Verdict(GroupSurvey survey, SurveyedVoter? leader)
     {
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null), needed = VoterArithmetic.Majority(voters);
         string count = string.Create(CultureInfo.InvariantCulture,
@@ -85,26 +87,18 @@ public static class RaftStatusTable
                 + $"Start or reconnect {needed - answering} more {(needed - answering == 1 ? "voter" : "voters")}.";
         }
 
-        return Text(document, "leader") is { Length: > 0 } leader
+        return leader is not null
             ? $"Quorum: {count}; {VoterArithmetic.Margin(answering - needed)}. "
-                + $"{leader} is the Raft leader in term {Text(document, "term")}."
+                + $"{leader.Name} is the Raft leader in term {leader.Status?.Term}."
             : $"No Raft leader: {count}. A Raft election is in progress, or the voters cannot reach each other's Raft ports.";
     }
 
-    private static string Role(SettingMap member) =>
-        SettingReader.Boolean(member["answers"]) != true
-            ? SettingReader.Boolean(member["voter"]) == false ? "Non-voter, unreachable" : "unreachable"
-            : SettingReader.Boolean(member["voter"]) == false ? "Non-voter"
-            : Text(member, "role") is { Length: > 0 } role ? char.ToUpperInvariant(role[0]) + role[1..] : "";
+    private static string Role(SurveyedVoter node) => node switch
+    {
+        { Status: null } => node.IsNonVoter ? "Non-voter, unreachable" : "unreachable",
+        { IsNonVoter: true } => "Non-voter",
+        _ => MemberTable.Title(node.Role),
+    };
 
-    private static string Contact(SettingMap member) => SettingReader.Number(member["last_contact_ms"]) is { } ms
-        ? (ms / 1000).ToString("0.0", CultureInfo.InvariantCulture) + " s"
-        : "unknown";
-
-    private static string Text(SettingMap map, string key) => SettingReader.Text(map[key]) ?? "";
-
-    private static SettingScalar Scalar(string text) => new(text, SettingScalarKind.Text);
-
-    private static SettingValue Number(long? value) =>
-        value is { } number ? new SettingScalar(number.ToString(CultureInfo.InvariantCulture), SettingScalarKind.Number) : new SettingNull();
+    private sealed record Row(SurveyedVoter Node, long? Lag, long? LastContactMs);
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
-using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
 
 namespace Patroni.Raft.Cli.Output;
 
@@ -8,40 +9,31 @@ public static class RaftTable
 {
     private static readonly string[] Columns = ["Name", "Address", "Role", "API", "Data", "Last seen"];
 
-    /// <summary>Renders the answer of <c>GET /raft/members</c>; ends with a line break.</summary>
-    public static string Render(SettingMap document, string format)
+    /// <summary>Renders the answer of <c>GET /raft/members</c>; ends with a line break. JSON and YAML keep unknown keys.</summary>
+    /// <exception cref="CliException">The response has an error status or another content.</exception>
+    public static string Render(ApiAnswer answer, string format)
     {
-        var members = Nodes(document);
+        var group = answer.Require<RaftMembersResponse>();
         if (format == "json")
         {
-            return PythonJson.Write(document) + "\n";
+            return PythonJson.Write(answer.Json!) + "\n";
         }
 
         if (format is "yaml" or "yml")
         {
-            return YamlText.Block(document) + "\n";
+            return YamlText.Block(answer.Json!) + "\n";
         }
 
-        var rows = members.Select(m => (IReadOnlyList<string>)[
-            Text(m, "name"), Text(m, "address"),
-            SettingReader.Boolean(m["voter"]) == false ? "Non-voter" : Text(m, "role") is { Length: > 0 } role ? char.ToUpperInvariant(role[0]) + role[1..] : "",
-            Text(m, "api_url"), SettingReader.Boolean(m["data"]) == false ? "witness" : "yes", LastSeen(m)]).ToList();
+        var rows = group.Members.Select(static node => Row(node, MemberTable.Title(node.Role)))
+            .Concat((group.NonVoters ?? []).Select(static node => Row(node, "Non-voter"))).ToList();
         return format == "tsv"
             ? string.Concat(rows.Prepend(Columns).Select(r => string.Join('\t', r) + "\n"))
-            : PrettyTable.Draw($" Raft group: {Text(document, "cluster_id")} ", [.. Columns.Select(c => (c, c == "Last seen" ? Align.Right : Align.Left))],
+            : PrettyTable.Draw($" Raft group: {group.ClusterId} ", [.. Columns.Select(c => (c, c == "Last seen" ? Align.Right : Align.Left))],
                 rows) + "\n";
     }
 
-    /// <summary>The voters of a document, and then the non-voters, which get the key <c>voter: false</c>.</summary>
-    internal static IEnumerable<SettingMap> Nodes(SettingMap document)
-    {
-        IEnumerable<SettingMap> Under(string key) => (document[key] as SettingList)?.Items.OfType<SettingMap>() ?? [];
-        return Under("members").Concat(Under("non_voters").Select(node => node.With("voter", new SettingScalar("false", SettingScalarKind.Boolean))));
-    }
+    internal static string Age(long? ms) => ms is { } known ? (known / 1000m).ToString("0.0", CultureInfo.InvariantCulture) + " s" : "unknown";
 
-    private static string Text(SettingMap member, string key) => SettingReader.Text(member[key]) ?? "";
-
-    private static string LastSeen(SettingMap member) => SettingReader.Number(member["last_seen_ms"]) is { } ms
-        ? (ms / 1000).ToString("0.0", CultureInfo.InvariantCulture) + " s"
-        : "unknown";
+    private static IReadOnlyList<string> Row(RaftMemberInfo node, string role) =>
+        [node.Name, node.Address, role, node.ApiUrl, node.Data ? "yes" : "witness", Age(node.LastSeenMs)];
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -16,12 +17,12 @@ public static class SlotTable
         if (format is "json" or "yaml" or "yml")
         {
             var document = members.Aggregate(SettingMap.Empty, static (map, member) =>
-                map.With(member.Member, member.Slots is { } slots ? new SettingList([.. slots]) : new SettingNull()));
+                map.With(member.Member, member.AsSent ?? new SettingNull()));
             return (format == "json" ? PythonJson.Write(document) : YamlText.Block(document)) + "\n";
         }
 
         var rows = members.Where(static m => m.Slots is not null)
-            .SelectMany(static m => m.Slots!.Value.Select(slot => (Slot: SlotSurvey.Text(slot, "name"), Row: Row(m.Member, slot))))
+            .SelectMany(static m => m.Slots!.Select(slot => (Slot: slot.Name, Row: Row(m.Member, slot))))
             .OrderBy(static r => r.Slot, StringComparer.Ordinal).Select(static r => r.Row)
             .Concat(members.Where(static m => m.Slots is null)
                 .Select(
@@ -42,9 +43,6 @@ public static class SlotTable
         return size.ToString(size < 10 && unit > 0 ? "0.#" : "0", CultureInfo.InvariantCulture) + " " + units[unit];
     }
 
-    private static IReadOnlyList<string> Row(string member, SettingMap slot) =>
-    [
-        SlotSurvey.Text(slot, "name"), member, SlotSurvey.Text(slot, "type"), SettingReader.Boolean(slot["active"]) == true ? "yes" : "no",
-        SettingReader.Integer(slot["retained_bytes"]) is { } bytes ? Size(bytes) : "", SlotSurvey.Text(slot, "wal_status"), SlotSurvey.Text(slot, "note"),
-    ];
+    private static IReadOnlyList<string> Row(string member, SlotInfo slot) =>
+        [slot.Name, member, slot.Type, slot.Active ? "yes" : "no", Size(slot.RetainedBytes), slot.WalStatus ?? "", slot.Note];
 }

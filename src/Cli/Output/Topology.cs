@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -8,20 +9,20 @@ namespace Patroni.Raft.Cli.Output;
 public static class Topology
 {
     /// <summary>The members with their names indented by their depth.</summary>
-    public static ImmutableArray<(string Name, SettingMap Member)> Order(ImmutableArray<SettingMap> members)
+    public static ImmutableArray<(string Name, ClusterMember Member)> Order(ImmutableArray<ClusterMember> members)
     {
-        var leader = members.FirstOrDefault(IsLeader);
-        var replicas = members.Where(m => !IsLeader(m)).Select(ClusterView.Name).ToHashSet(StringComparer.Ordinal);
-        var leaderName = leader is null ? "" : ClusterView.Name(leader);
-        string Parent(SettingMap m) =>
-            SettingReader.Text(ClusterView.Tag(m, "replicatefrom")) is { Length: > 0 } from && from != ClusterView.Name(m) && replicas.Contains(from)
+        var leader = members.FirstOrDefault(ClusterView.IsLeader);
+        var replicas = members.Where(m => !ClusterView.IsLeader(m)).Select(ClusterView.Name).ToHashSet(StringComparer.Ordinal);
+        var leaderName = leader is null ? "" : leader.Name;
+        string Parent(ClusterMember m) =>
+            SettingReader.Text(m.Tags?["replicatefrom"]) is { Length: > 0 } from && from != m.Name && replicas.Contains(from)
                 ? from
                 : leaderName;
-        var below = members.Where(m => !IsLeader(m)).ToLookup(Parent, StringComparer.Ordinal);
+        var below = members.Where(m => !ClusterView.IsLeader(m)).ToLookup(Parent, StringComparer.Ordinal);
 
-        var result = ImmutableArray.CreateBuilder<(string, SettingMap)>();
+        var result = ImmutableArray.CreateBuilder<(string, ClusterMember)>();
         var seen = new HashSet<string>(StringComparer.Ordinal); // Tags can name each other in a circle.
-        void Add(SettingMap? member, string name, int level)
+        void Add(ClusterMember? member, string name, int level)
         {
             if (!seen.Add(name))
             {
@@ -35,18 +36,16 @@ public static class Topology
 
             foreach (var child in below[name])
             {
-                Add(child, ClusterView.Name(child), level + 1);
+                Add(child, child.Name, level + 1);
             }
         }
 
         Add(leader, leaderName, 0);
-        foreach (var member in members.Where(m => !seen.Contains(ClusterView.Name(m))))
+        foreach (var member in members.Where(m => !seen.Contains(m.Name)))
         {
-            Add(member, ClusterView.Name(member), 1); // In a circle; shown rather than lost.
+            Add(member, member.Name, 1); // In a circle; shown rather than lost.
         }
 
         return result.ToImmutable();
     }
-
-    private static bool IsLeader(SettingMap member) => ClusterView.Role(member).EndsWith("leader", StringComparison.Ordinal);
 }

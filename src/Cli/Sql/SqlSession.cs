@@ -2,7 +2,6 @@ using System.Globalization;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Postgres.Queries;
-using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Sql;
 
@@ -58,7 +57,7 @@ internal sealed class SqlSession(ClusterView view, string? role, string? member,
 
         var found = MemberSelection.Find(view, chosen);
         var client = await SqlClient.OpenAsync(
-            new(SettingReader.Text(found["host"]) ?? "127.0.0.1", (int)(SettingReader.Integer(found["port"]) ?? 5432), user, password, database), cancellation);
+            new(found.Host ?? "127.0.0.1", found.Port ?? 5432, user, password, database), cancellation);
         if (role is null or "any" or "leader" || await client.IsInRecoveryAsync(cancellation) == (role is "replica" or "standby" or "standby-leader"))
         {
             return client;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
@@ -82,22 +83,17 @@ internal static class EditConfigVerb
         });
     }
 
-    private static async Task<List<SettingMap>> VersionsAsync(ClusterClient cluster, CancellationToken cancellation)
-    {
-        var answer = await cluster.Api.GetAsync("/config/history", cancellation);
-        return answer is { IsSuccess: true, Json: SettingMap document }
-            ? [.. ((document["versions"] as SettingList)?.Items ?? []).OfType<SettingMap>()]
-            : throw answer.Unexpected();
-    }
+    private static async Task<IReadOnlyList<ConfigVersionInfo>> VersionsAsync(ClusterClient cluster, CancellationToken cancellation) =>
+        (await cluster.Api.GetAsync("/config/history", cancellation)).Require<ConfigHistoryResponse>().Versions;
 
     private static async Task<SettingMap> FormerAsync(ClusterClient cluster, long version, SettingMap present, CancellationToken cancellation)
     {
         var versions = await VersionsAsync(cluster, cancellation);
-        if (versions.Find(one => SettingReader.Integer(one["version"]) == version) is not { } found)
+        if (versions.FirstOrDefault(one => one.Version == version) is not { } found)
         {
             throw new CliException(
                 $"Version {version} is not in the configuration history. Available versions: "
-                    + $"{string.Join(", ", versions.Select(static one => SettingReader.Text(one["version"])))}");
+                    + $"{string.Join(", ", versions.Select(static one => one.Version))}");
         }
 
         if (cluster.Api.ChangeReason.Length == 0)
@@ -105,7 +101,7 @@ internal static class EditConfigVerb
             cluster.Api.ChangeReason = $"back to version {version}";
         }
 
-        return OfNow.Aggregate(found.Section("config"), (config, key) => present[key] is { } now ? config.With(key, now) : config.Without(key));
+        return OfNow.Aggregate(found.Config, (config, key) => present[key] is { } now ? config.With(key, now) : config.Without(key));
     }
 
     private static bool Show(SettingMap before, SettingMap after, bool quiet, Terminal terminal)

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.Text.Encodings.Web;
 using System.Text.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Command = System.CommandLine.Command;
@@ -73,8 +73,8 @@ internal static class ExplainVerb
     {
         var state = ReplicatedState.Parse(await ReadAsync(cluster, survey, "/state", cancellation));
         // A node measures the age of the lease, because the clock of this machine may be wrong.
-        var told = survey.Best is { } best ? (await cluster.Api.TryGetAsync(best, "/explain?limit=0", cancellation))?.Json as SettingMap : null;
-        return Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), SettingReader.Integer(told?["lease_age_ms"]));
+        var told = await cluster.Api.TryReadAsync<ExplainResponse>(survey.Best, "/explain?limit=0", cancellation);
+        return Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs);
     }
 
     private static Option<string> Format()

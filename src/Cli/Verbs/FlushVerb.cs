@@ -47,7 +47,7 @@ internal static class FlushVerb
     /// <summary>False when the member refused.</summary>
     private static async Task<bool> FlushRestartAsync(ClusterClient cluster, ClusterView view, string member, Terminal terminal, CancellationToken cancellation)
     {
-        if (MemberSelection.Find(view, member)["scheduled_restart"] is null)
+        if (MemberSelection.Find(view, member).ScheduledRestart is null)
         {
             terminal.Output.WriteLine($"No scheduled restart for member {member}");
             return true;
@@ -62,7 +62,7 @@ internal static class FlushVerb
 
     private static async Task FlushSwitchoverAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
-        if (view.Document["scheduled_switchover"] is null)
+        if (view.Document.ScheduledSwitchover is null)
         {
             terminal.Output.WriteLine("No pending scheduled switchover");
             return;

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -31,12 +31,7 @@ internal static class InformationVerbs
         {
             var (cluster, _) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
-            var answer = await cluster.Api.GetAsync("/history", stop);
-            if (answer.Json is not SettingList history || !answer.IsSuccess)
-            {
-                throw answer.Unexpected();
-            }
-
+            var history = (await cluster.Api.GetAsync("/history", stop)).Require<IReadOnlyList<HistoryRow>>();
             terminal.Output.Write(HistoryTable.Render(history, parsed.GetValue(format)!));
             return 0;
         });
@@ -60,11 +55,11 @@ internal static class InformationVerbs
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, wantedCluster, stop);
             using var opened = cluster;
             var wanted = parsed.GetValue(members) ?? [];
-            var asked = view.Members.Where(m => ClusterView.Api(m) is not null && (wanted.Length == 0 || wanted.Contains(ClusterView.Name(m)))).ToList();
-            var answers = await Task.WhenAll(asked.Select(m => cluster.Api.TryGetAsync(ClusterView.Api(m)!, "/patroni", stop)));
-            foreach (var (member, answer) in asked.Zip(answers))
+            var asked = view.Members.Where(m => ClusterView.Api(m) is not null && (wanted.Length == 0 || wanted.Contains(m.Name))).ToList();
+            var statuses = await Task.WhenAll(asked.Select(m => cluster.StatusAsync(m, stop)));
+            foreach (var (member, status) in asked.Zip(statuses))
             {
-                terminal.Output.WriteLine($"{ClusterView.Name(member)}: {Versions(answer?.Json as SettingMap)}");
+                terminal.Output.WriteLine($"{member.Name}: {Versions(status)}");
             }
 
             return 0;
@@ -72,10 +67,10 @@ internal static class InformationVerbs
         return command;
     }
 
-    private static string Versions(SettingMap? status)
+    private static string Versions(StatusResponse? status)
     {
-        var postgres = SettingReader.Integer(status?["server_version"]) is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
-        return status is null ? "failed to get version: no response" : $"Patroni {SettingReader.Text(status.Find("patroni.version"))}{postgres}";
+        var postgres = status?.ServerVersion is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
+        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}";
     }
 
     private static Command Dsn(ClientOptionSet client, Terminal terminal)
@@ -109,9 +104,9 @@ internal static class InformationVerbs
             }
 
             var candidates = MemberSelection.WithRole(view, named is null ? parsed.GetValue(role) ?? "leader" : "any");
-            var found = view.Members.FirstOrDefault(m => candidates.Contains(ClusterView.Name(m)) && (named is null || ClusterView.Name(m) == named))
+            var found = view.Members.FirstOrDefault(m => candidates.Contains(m.Name) && (named is null || m.Name == named))
                 ?? throw new CliException("Can not find a suitable member");
-            terminal.Output.WriteLine($"host={SettingReader.Text(found["host"])} port={SettingReader.Text(found["port"])}");
+            terminal.Output.WriteLine($"host={found.Host} port={found.Port}");
             return 0;
         });
         return command;
@@ -127,13 +122,13 @@ internal static class InformationVerbs
             "any" => "any",
             "replica" or "standby" => "standby",
             // The older word for a primary: libpq knows it since version 10.
-            _ when role != "standby-leader" && (role == "primary" || view.Leader is not { } leader || ClusterView.Role(leader) != "standby_leader") =>
+            _ when role != "standby-leader" && (role == "primary" || view.Leader is not { } leader || leader.Role != "standby_leader") =>
                 "read-write",
             _ => throw new CliException("A multi-host URI cannot select the standby leader. Omit --all."),
         };
-        var hosts = view.All.Where(static m => SettingReader.Text(m["host"]) is { Length: > 0 })
+        var hosts = view.All.Where(static m => m.Host is { Length: > 0 })
             .OrderBy(m => wanted == "any" ? 0 : (m == view.Leader) == (wanted == "read-write") ? 0 : 1)
-            .Select(static m => $"{InUri(SettingReader.Text(m["host"])!)}:{SettingReader.Text(m["port"])}").ToList();
+            .Select(static m => $"{InUri(m.Host!)}:{m.Port}").ToList();
         return hosts.Count > 0
             ? $"postgresql://{string.Join(',', hosts)}/?target_session_attrs={wanted}"
             : throw new CliException("Can not find a suitable member");

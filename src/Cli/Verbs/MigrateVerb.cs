@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net.Sockets;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Postgres.Guard.Client;
@@ -137,8 +138,7 @@ internal static class MigrateVerb
         if (node.Postgresql is not { } local || InstanceProcesses.Scan(local.DataDirectory).IsEmpty) return null;
         Uri own = client.Urls[0];
         using var api = new ApiClient([own], client.Ctl, insecure: false, node.Source);
-        SettingMap? status = (await api.TryGetAsync(own, "/patroni", cancellation))?.Json as SettingMap;
-        return status?["patroni"] is SettingMap && status["raft"] is null
+        return await api.TryReadAsync<StatusResponse>(own, "/patroni", cancellation) is { Patroni: not null, Raft: null }
             ? null
             : $"PostgreSQL is running, but Patroni does not respond at {own}. Start Patroni first";
     }
@@ -174,8 +174,8 @@ internal static class MigrateVerb
             ClusterClient.CheckName(scope, view);
             string[] others = [.. view.All.Where(member => ClusterView.Name(member) != self).Select(ClusterView.Api).OfType<Uri>()
                 .Select(static api => api.DnsSafeHost)];
-            var status = (await cluster.Api.GetAsync("/patroni", cancellation)).Json as SettingMap;
-            bool isNew = Version.TryParse(SettingReader.Text(status?.Find("patroni.version")), out Version? version) && version.Major >= 4;
+            var status = (await cluster.Api.GetAsync("/patroni", cancellation)).As<StatusResponse>();
+            bool isNew = Version.TryParse(status?.Patroni?.Version, out Version? version) && version.Major >= 4;
             return (others, dynamic ?? await cluster.ConfigAsync(cancellation), !isNew, null);
         }
         catch (CliException silent)

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -49,10 +49,7 @@ internal static class ModeVerbs
                 throw new CliException("Aborting");
             }
 
-            var body = parsed.GetValue(term) is { } age
-                ? SettingMap.Empty.With("seconds",
-                    new SettingScalar(((long)age.TotalSeconds).ToString(System.Globalization.CultureInfo.InvariantCulture), SettingScalarKind.Number))
-                : null;
+            var body = parsed.GetValue(term) is { } age ? new ModeRequest((long)age.TotalSeconds) : null;
             return await SendAsync(cluster, HttpMethod.Post, path + Uri.EscapeDataString(who), body, terminal, stop);
         });
         return command;
@@ -71,7 +68,7 @@ internal static class ModeVerbs
     }
 
     /// <summary>0 when it is done; 1 when it is ordered and nobody knows yet whether PostgreSQL has stopped.</summary>
-    private static async Task<int> SendAsync(ClusterClient cluster, HttpMethod method, string path, SettingMap? body, Terminal terminal,
+    private static async Task<int> SendAsync(ClusterClient cluster, HttpMethod method, string path, ModeRequest? body, Terminal terminal,
         CancellationToken cancellation)
     {
         var answer = await cluster.Api.ChangeAsync(null, method, path, body, cancellation);
@@ -92,8 +89,8 @@ internal static class ModeVerbs
             return $"Are you sure you want to stop PostgreSQL on {member} and keep it stopped?";
         }
 
-        var told = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).Json as SettingMap;
-        var canFollow = ((told?["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>().Any(one => SettingReader.Boolean(one["fit"]) == true);
+        var told = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).As<ExplainResponse>();
+        var canFollow = (told?.Takeover ?? []).Any(static one => one.Fit);
         return canFollow
             ? $"{member} is the primary. The fence will stop PostgreSQL on {member} and cause a failover. Are you sure?"
             : $"{member} is the primary, and no other member can take over. "

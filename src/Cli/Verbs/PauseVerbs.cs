@@ -64,9 +64,8 @@ internal static class PauseVerbs
         var start = Stopwatch.GetTimestamp();
         while (true)
         {
-            var answers = await Task.WhenAll(waiting.Select(m => cluster.Api.TryGetAsync(ClusterView.Api(m)!, "/patroni", cancellation)));
-            waiting = [.. waiting.Zip(answers)
-                .Where(w => w.Second?.Json is not SettingMap status || (SettingReader.Boolean(status["pause"]) ?? false) != paused).Select(w => w.First)];
+            var answers = await Task.WhenAll(waiting.Select(m => cluster.StatusAsync(m, cancellation)));
+            waiting = [.. waiting.Zip(answers).Where(w => w.Second is not { } status || (status.Pause ?? false) != paused).Select(w => w.First)];
 
             if (waiting.Count == 0 || Stopwatch.GetElapsedTime(start).TotalMilliseconds > limitMs)
             {

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -36,36 +36,30 @@ internal static class RaftVerbs
         {
             using var cluster = client.Open(parsed);
             var answer = await cluster.Api.GetAsync("/raft/members", stop);
-            if (answer.Json is not SettingMap document || !answer.IsSuccess)
-            {
-                throw answer.Unexpected();
-            }
-
-            document = await AsLeaderSeesAsync(cluster, document, terminal, stop);
-            terminal.Output.Write(RaftTable.Render(document, parsed.GetValue(format)!));
+            terminal.Output.Write(RaftTable.Render(await AsLeaderSeesAsync(cluster, answer, terminal, stop), parsed.GetValue(format)!));
             return 0;
         });
         return command;
     }
 
     /// <summary>The leader's list for the one of the node that answered: the leader hears of everybody, a follower only of the leader.</summary>
-    private static async Task<SettingMap> AsLeaderSeesAsync(ClusterClient cluster, SettingMap document, Terminal terminal, CancellationToken cancellation)
+    private static async Task<ApiAnswer> AsLeaderSeesAsync(ClusterClient cluster, ApiAnswer first, Terminal terminal, CancellationToken cancellation)
     {
-        var (leader, asked) = (LeaderIn(document), cluster.Api.Nodes[0]);
+        var (leader, asked) = (LeaderIn(first.Require<RaftMembersResponse>()), cluster.Api.Nodes[0]);
         if (leader?.Authority == asked.Authority)
         {
-            return document;
+            return first;
         }
 
         var answer = leader is null ? null : await cluster.Api.TryGetAsync(leader, "/raft/members", cancellation);
-        if (answer is { IsSuccess: true, Json: SettingMap seen })
+        if (answer?.As<RaftMembersResponse>() is not null)
         {
-            return seen;
+            return answer;
         }
 
         terminal.Error.WriteLine($"Note: No Raft leader responds, so this list comes from {asked.Authority}. "
             + "A follower has contact only with the Raft leader, so a voter with an old 'Last seen' value may be healthy.");
-        return document;
+        return first;
     }
 
     private static Command Add(ClientOptionSet client, Terminal terminal)
@@ -90,8 +84,7 @@ internal static class RaftVerbs
                     "Aborting addition");
             }
 
-            var body = SettingMap.Empty.With("address", Text(who));
-            body = parsed.GetValue(name) is { } given ? body.With("name", Text(given)) : body;
+            var body = new AddVoterRequest(who, parsed.GetValue(name));
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/members", body, stop),
                 $"{who} was added to the Raft group", terminal);
         });
@@ -130,7 +123,7 @@ internal static class RaftVerbs
                     $"Are you sure you want to remove {who} from the Raft group?", "Aborting removal");
             }
 
-            var body = parsed.GetValue(stopped) ? SettingMap.Empty.With("postgres_is_stopped", new SettingScalar("true", SettingScalarKind.Boolean)) : null;
+            var body = parsed.GetValue(stopped) ? new RemoveVoterRequest(PostgresIsStopped: true) : null;
             return Report(
                 await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Delete, "/raft/members/" + Uri.EscapeDataString(who), body, stop),
                 $"{who} was removed from the Raft group", terminal);
@@ -155,7 +148,7 @@ internal static class RaftVerbs
                     $"Are you sure you want to make {who} the Raft leader?", "Aborting transfer");
             }
 
-            var body = SettingMap.Empty.With("to", Text(who));
+            var body = new TransferRequest(who);
             return Report(await cluster.Api.ChangeAsync(await LeaderAsync(cluster, stop), HttpMethod.Post, "/raft/transfer", body, stop),
                 $"{who} is now the Raft leader", terminal);
         });
@@ -178,7 +171,7 @@ internal static class RaftVerbs
                 terminal.Error.WriteLine($"Note: The Raft group ID and the last contact times are not shown: {answer.Body.Trim()}");
             }
 
-            terminal.Output.Write(RaftStatusTable.Render(survey, answer?.Json as SettingMap ?? SettingMap.Empty, parsed.GetValue(format)!));
+            terminal.Output.Write(RaftStatusTable.Render(survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!));
             return 0;
         });
         return command;
@@ -207,7 +200,7 @@ internal static class RaftVerbs
                     $"Is PostgreSQL stopped on {who}, and do you want to revoke the lease?", "Aborting");
             }
 
-            return Report(await cluster.Api.ChangeAsync(null, HttpMethod.Post, "/raft/expire", SettingMap.Empty.With("leader", Text(who)), stop),
+            return Report(await cluster.Api.ChangeAsync(null, HttpMethod.Post, "/raft/expire", new ExpireRequest(who), stop),
                 $"the lease of {who} was revoked", terminal);
         });
         return command;
@@ -262,14 +255,11 @@ internal static class RaftVerbs
 
     /// <summary>Only the group's leader changes its members; null when no node knows who that is.</summary>
     private static async Task<Uri?> LeaderAsync(ClusterClient cluster, CancellationToken cancellation) =>
-        LeaderIn((await cluster.Api.GetAsync("/raft/members", cancellation)).Json as SettingMap);
+        LeaderIn((await cluster.Api.GetAsync("/raft/members", cancellation)).As<RaftMembersResponse>());
 
     /// <summary>API of the leader that an answer of <c>GET /raft/members</c> names.</summary>
-    private static Uri? LeaderIn(SettingMap? members)
-    {
-        var leader = (members?["members"] as SettingList)?.Items.OfType<SettingMap>().FirstOrDefault(m => SettingReader.Text(m["role"]) == "leader");
-        return leader is not null && Uri.TryCreate(SettingReader.Text(leader["api_url"]), UriKind.Absolute, out var api) ? api : null;
-    }
+    private static Uri? LeaderIn(RaftMembersResponse? group) =>
+        ClusterView.BaseAddress(group?.Members.FirstOrDefault(static member => member.Role == "leader")?.ApiUrl);
 
     private static int Report(ApiAnswer answer, string done, Terminal terminal)
     {
@@ -282,6 +272,4 @@ internal static class RaftVerbs
         terminal.Output.WriteLine("Success: " + text);
         return 0;
     }
-
-    private static SettingScalar Text(string text) => new(text, SettingScalarKind.Text);
 }

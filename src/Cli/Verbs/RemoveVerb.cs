@@ -1,7 +1,7 @@
 using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -22,8 +22,7 @@ internal static class RemoveVerb
             using var opened = cluster;
             terminal.Output.Write(MemberTable.Render(view, ListVerbs.FormatOf(parsed.GetValue(format)), false, terminal.HasColors));
             Confirm(view, terminal);
-            var body = SettingMap.Empty.With("scope", new SettingScalar(view.Scope, SettingScalarKind.Text));
-            var answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/cluster", body, stop);
+            var answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/cluster", new RemoveClusterRequest(view.Scope), stop);
             if (!answer.IsSuccess)
             {
                 throw new CliException($"Failed to remove cluster {view.Scope}: status code={answer.Status}, ({answer.Body.Trim()})");

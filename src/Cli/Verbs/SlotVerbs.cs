@@ -22,7 +22,7 @@ internal static class SlotVerbs
             var members = await SlotSurvey.TakeAsync(cluster, view, stop);
             if (parsed.GetValue(drop) is { } slot)
             {
-                var owners = members.Where(m => m.Slots?.Any(s => SlotSurvey.Text(s, "name") == slot) == true).ToList();
+                var owners = members.Where(m => m.Slots?.Any(s => s.Name == slot) == true).ToList();
                 var code = await DropAsync(cluster, owners, slot, parsed.GetValue(force), terminal, stop);
                 foreach (var absent in members.Where(static m => m.AbsentSince is not null))
                 {

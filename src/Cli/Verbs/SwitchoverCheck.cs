@@ -1,6 +1,6 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Verbs;
 
@@ -15,23 +15,18 @@ internal static class SwitchoverCheck
         CancellationToken cancellation)
     {
         var leader = view.Leader ?? throw new CliException("This cluster has no leader");
-        var name = ClusterView.Name(leader);
-        var explained = await cluster.Api.GetAsync("/explain?limit=0", cancellation);
-        if (explained.Json is not SettingMap { } told || !explained.IsSuccess)
-        {
-            throw explained.Unexpected();
-        }
-
-        var answer = ClusterView.Api(leader) is { } api ? await cluster.Api.TryGetAsync(api, "/patroni", cancellation) : null;
+        var name = leader.Name;
+        var told = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).Require<ExplainResponse>();
+        var status = await cluster.StatusAsync(leader, cancellation);
         var (fit, unfit) = Candidates(view, told, candidate, site);
         List<string> refusals = expected is null || expected == name ? [] : [$"the leader is {name}, not {expected}"];
         if (view.IsPaused && candidate is null) refusals.Add("the cluster is paused: use --candidate, or run 'resume'");
         if (fit.Count == 0) refusals.Add(candidate is null ? "no member can take over" : $"{candidate} cannot take over");
-        List<string> notes = [.. unfit, .. answer?.Json is SettingMap status ? Work(name, status.Section("raft")) : [$"{name} did not report its status"]];
-        if (view.Document["scheduled_switchover"] is SettingMap planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned["at"])}");
+        List<string> notes = [.. unfit, .. status is not null ? Work(name, status.Raft ?? new()) : [$"{name} did not report its status"]];
+        if (view.Document.ScheduledSwitchover is { } planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
-        if (answer is not null && ClusterView.Api(leader) is { } primary)
+        if (status is not null && ClusterView.Api(leader) is { } primary)
             AddPoolers(name, await cluster.Api.TryGetAsync(primary, "/poolers", cancellation), notes, refusals);
 
         foreach (var (member, behind) in fit)
@@ -41,17 +36,17 @@ internal static class SwitchoverCheck
         return refusals.Count == 0 ? 0 : 1;
     }
 
-    private static (List<(string Name, long Behind)> Fit, List<string> Unfit) Candidates(ClusterView view, SettingMap told, string? candidate, string? site)
+    private static (List<(string Name, long Behind)> Fit, List<string> Unfit) Candidates(ClusterView view, ExplainResponse told, string? candidate, string? site)
     {
         List<(string, long)> fit = [];
         List<string> unfit = [];
-        foreach (var one in ((told["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>())
+        foreach (var one in told.Takeover ?? [])
         {
-            var name = SettingReader.Text(one["name"]) ?? "";
+            var name = one.Name;
             if (candidate is not null && name != candidate) continue;
-            if (site is not null && !view.All.Any(m => ClusterView.Name(m) == name && SettingReader.Text(m["site"]) == site)) continue;
-            if (SettingReader.Boolean(one["fit"]) == true) fit.Add((name, SettingReader.Integer(one["lag"]) ?? 0));
-            else unfit.Add($"{name} cannot take over: {SettingReader.Text(one["reason"])}");
+            if (site is not null && !view.All.Any(m => m.Name == name && m.Site == site)) continue;
+            if (one.Fit) fit.Add((name, one.Lag ?? 0));
+            else unfit.Add($"{name} cannot take over: {one.Reason}");
         }
 
         return (fit, unfit);
@@ -61,32 +56,31 @@ internal static class SwitchoverCheck
     private static void AddPoolers(string name, ApiAnswer? answer, List<string> notes, List<string> refusals)
     {
         if (answer is null) refusals.Add($"{name} did not finish logging in to its poolers in time; check that the poolers are reachable");
-        foreach (var pooler in (((answer?.Json as SettingMap)?["poolers"] as SettingList)?.Items ?? []).OfType<SettingMap>())
+        foreach (var (pooler, state, reason) in answer?.As<PoolersResponse>()?.Poolers ?? [])
         {
-            var (state, reason) = (SettingReader.Text(pooler["state"]), SettingReader.Text(pooler["reason"]));
             if (state == "refused") refusals.Add($"{reason}; check pooler.username and pooler.password on {name}");
-            else if (state == "unreachable") notes.Add($"the pooler {SettingReader.Text(pooler["name"])} would not be paused: {reason}");
+            else if (state == "unreachable") notes.Add($"the pooler {pooler} would not be paused: {reason}");
         }
     }
 
     /// <summary>What the primary has to finish, or leaves behind.</summary>
-    private static IEnumerable<string> Work(string name, SettingMap raft)
+    private static IEnumerable<string> Work(string name, AgentStatus raft)
     {
-        if (SettingReader.Integer(raft["archive_waiting"]) is > 1 and var waiting)
+        if (raft.ArchiveWaiting is > 1 and var waiting)
             yield return $"{waiting} WAL files are waiting for archive_command on {name}. "
                 + $"{name} will archive the remaining files before it follows the new primary";
-        var open = raft.Section("transactions");
-        if (SettingReader.Integer(open["oldest_seconds"]) is > 0 and var age)
-            yield return $"a transaction has been open for {age} s and would be rolled back ({SettingReader.Text(open["oldest"])})";
-        if (SettingReader.Integer(open["prepared"]) is > 0 and var prepared)
+        var open = raft.Transactions ?? new();
+        if (open.OldestSeconds is > 0 and var age)
+            yield return $"a transaction has been open for {age} s and would be rolled back ({open.Oldest})";
+        if (open.Prepared is > 0 and var prepared)
             yield return $"{prepared} prepared {(prepared == 1 ? "transaction is" : "transactions are")} waiting for "
-                + $"COMMIT PREPARED (oldest: {SettingReader.Text(open["oldest_prepared_seconds"])} s). "
+                + $"COMMIT PREPARED (oldest: {open.OldestPreparedSeconds} s). "
                 + "Prepared transactions keep their locks on the new primary";
-        var sync = raft.Section("sync");
-        if (SettingReader.Text(sync["blocked_since"]) is { } blocked)
+        var sync = raft.Sync ?? new();
+        if (sync.BlockedSince is { } blocked)
             yield return $"commits have waited for a synchronous standby since {ApiTime.Text(blocked)}";
-        else if (SettingReader.Text(sync["degraded_since"]) is { } degraded)
-            yield return $"only {SettingReader.Text(sync["confirmed"])} of {SettingReader.Text(sync["wanted"])} required "
+        else if (sync.DegradedSince is { } degraded)
+            yield return $"only {sync.Confirmed} of {sync.Wanted} required "
                 + $"synchronous standbys have been available since {ApiTime.Text(degraded)}";
     }
 }

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -103,25 +103,23 @@ internal static class SwitchoverVerbs
     /// <summary>Says what a failover ends when the candidate promised a primary without quorum not to stand, and what may be lost by it.</summary>
     private static async Task TellPromiseAsync(ClusterClient cluster, Wish wish, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
-        var candidate = view.Members.FirstOrDefault(m => ClusterView.Name(m) == wish.Candidate);
-        if (candidate is null || ClusterView.Api(candidate) is not { } api
-            || (await cluster.Api.TryGetAsync(api, "/patroni", cancellation))?.Json is not SettingMap status
-            || status.Section("raft")["failsafe_promise"] is not SettingMap promise)
+        var candidate = view.Members.FirstOrDefault(m => m.Name == wish.Candidate);
+        if (await cluster.StatusAsync(candidate, cancellation) is not { Raft.FailsafePromise: { } promise })
         {
             return;
         }
 
-        var holder = SettingReader.Text(promise["holder"]);
+        var holder = promise.Holder;
         terminal.Output.WriteLine(
             $"Failsafe mode: {holder} may still be running as primary without a quorum. "
-                + $"The failover waits {SettingReader.Text(promise["seconds_left"])} s for the failsafe acknowledgement of "
+                + $"The failover waits {promise.SecondsLeft} s for the failsafe acknowledgement of "
                 + $"{wish.Candidate} to expire. {holder} will be fenced before then. "
                 + $"Commits on {holder} that do not reach {wish.Candidate} will be lost.");
     }
 
     private static Wish Complete(Wish wish, ClusterView view, Terminal terminal)
     {
-        var current = view.Leader is { } leader ? ClusterView.Name(leader) : null;
+        var current = view.Leader is { } leader ? leader.Name : null;
         if (wish.IsSwitchover)
         {
             if (current is null)
@@ -129,7 +127,7 @@ internal static class SwitchoverVerbs
                 throw new CliException("This cluster has no leader");
             }
 
-            var standby = ClusterView.Role(view.Leader!) == "standby_leader";
+            var standby = view.Leader!.Role == "standby_leader";
             wish = wish with { Leader = wish.Leader ?? (wish.Force ? current : terminal.Prompt(standby ? "Standby Leader" : "Primary", current)) };
             if (wish.Leader != current)
             {
@@ -142,14 +140,14 @@ internal static class SwitchoverVerbs
             throw new CliException("--candidate and --site are mutually exclusive options", 2);
         }
 
-        if (wish.Site is { } site && !view.Members.Any(m => SettingReader.Text(m["site"]) == site))
+        if (wish.Site is { } site && !view.Members.Any(m => m.Site == site))
         {
             throw new CliException($"Site {site} does not exist in cluster {view.Scope}");
         }
 
         var candidates =
             view.Members.Where(
-                m => ClusterView.Name(m) != current && !ClusterView.NoFailover(m) && (wish.Site is null || SettingReader.Text(m["site"]) == wish.Site))
+                m => m.Name != current && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
             .Select(ClusterView.Name).Order(StringComparer.Ordinal).ToList();
         if (candidates.Count == 0)
         {
@@ -182,7 +180,7 @@ internal static class SwitchoverVerbs
         {
             throw new CliException(candidate == current
                 ? $"Member {candidate} is already the leader of cluster {view.Scope}"
-                : view.Members.Any(member => ClusterView.Name(member) == candidate && ClusterView.IsNonVoter(member))
+                : view.Members.Any(member => member.Name == candidate && ClusterView.IsNonVoter(member))
                     ? $"Member {candidate} is a non-voter and cannot be promoted. Set raft.voter to true on {candidate}, and reload its agent"
                     : $"Member {candidate} does not exist in cluster {view.Scope} or is tagged as nofailover");
         }
@@ -209,10 +207,10 @@ internal static class SwitchoverVerbs
     /// </summary>
     private static async Task<IReadOnlyList<string>> SynchronousAsync(ClusterClient cluster, ClusterView view, CancellationToken cancellation)
     {
-        var sync = ((await cluster.Api.GetAsync("/state", cancellation)).Json as SettingMap)?.Section("sync");
-        return SettingReader.Text(sync?["leader"]) is { } leader
-            ? [leader, .. (SettingReader.Text(sync?["sync_standby"]) ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)]
-            : [.. view.All.Where(m => ClusterView.Role(m) is "sync_standby" or "quorum_standby").Select(ClusterView.Name)];
+        var sync = (await cluster.Api.GetAsync("/state", cancellation)).As<StateResponse>()?.Sync;
+        return sync?.Leader is { } leader
+            ? [leader, .. (sync.SyncStandby ?? "").Split(',', StringSplitOptions.RemoveEmptyEntries)]
+            : [.. view.All.Where(m => m.Role is "sync_standby" or "quorum_standby").Select(ClusterView.Name)];
     }
 
     /// <summary>
@@ -220,13 +218,11 @@ internal static class SwitchoverVerbs
     /// </summary>
     private static async Task TellArchiveAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
-        if (view.Leader is not { } leader || ClusterView.Api(leader) is not { } api) return;
-        var status = await cluster.Api.TryGetAsync(api, "/patroni", cancellation);
-        if (status?.Json is SettingMap document && SettingReader.Integer(document.Section("raft")["archive_waiting"]) is > 1 and var waiting)
+        if (view.Leader is { } leader && await cluster.StatusAsync(leader, cancellation) is { Raft.ArchiveWaiting: > 1 and var waiting })
         {
             terminal.Error.WriteLine(
-                $"Note: {waiting} WAL files are waiting for archive_command on {ClusterView.Name(leader)}. "
-                    + $"{ClusterView.Name(leader)} will archive the remaining files before it follows the new primary.");
+                $"Note: {waiting} WAL files are waiting for archive_command on {leader.Name}. "
+                    + $"{leader.Name} will archive the remaining files before it follows the new primary.");
         }
     }
 
@@ -236,10 +232,10 @@ internal static class SwitchoverVerbs
         if (view.Leader is not { } leader) return;
         List<string> candidates = wish.Candidate is { Length: > 0 } candidate
             ? [candidate]
-            : [.. view.Members.Where(m => m != leader && !ClusterView.NoFailover(m) && (wish.Site is null || SettingReader.Text(m["site"]) == wish.Site))
+            : [.. view.Members.Where(m => m != leader && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
                 .Select(ClusterView.Name)];
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
-        foreach (var sentence in SlotSurvey.LostFeeds(slots, ClusterView.Name(leader), candidates))
+        foreach (var sentence in SlotSurvey.LostFeeds(slots, leader.Name, candidates))
         {
             terminal.Error.WriteLine($"Warning: {sentence}");
         }
@@ -252,7 +248,7 @@ internal static class SwitchoverVerbs
             return;
         }
 
-        var demoting = view.Leader is { } leader ? $", demoting current leader {ClusterView.Name(leader)}" : "";
+        var demoting = view.Leader is { } leader ? $", demoting current leader {leader.Name}" : "";
         if (at is { } time)
         {
             if (!terminal.Confirm($"Are you sure you want to schedule switchover of cluster {view.Scope} at {ClusterVerb.IsoFormat(time)}{demoting}?"))
@@ -269,31 +265,15 @@ internal static class SwitchoverVerbs
     private static async Task<int> SendAsync(ClusterClient cluster, Wish wish, ClusterView view, DateTimeOffset? at, Terminal terminal,
         CancellationToken cancellation)
     {
-        var body = SettingMap.Empty.With("candidate",
-            string.IsNullOrEmpty(wish.Candidate) ? new SettingNull() : new SettingScalar(wish.Candidate, SettingScalarKind.Text));
-        if (wish is { Site: { } site, IsSwitchover: true } && string.IsNullOrEmpty(wish.Candidate))
-        {
-            body = body.With("site", new SettingScalar(site, SettingScalarKind.Text));
-        }
-
-        if (wish.Leader is { } leader)
-        {
-            body = body.With("leader", new SettingScalar(leader, SettingScalarKind.Text));
-        }
-
-        if (wish.AcceptsDataLoss)
-        {
-            body = body.With("accept_data_loss", new SettingScalar("true", SettingScalarKind.Boolean));
-        }
-
-        if (at is { } time)
-        {
-            body = body.With("scheduled_at", new SettingScalar(ClusterVerb.IsoFormat(time), SettingScalarKind.Text));
-        }
-
-        var target = view.Leader ?? view.Members.FirstOrDefault(m => ClusterView.Name(m) == wish.Candidate);
-        var answer = await Busy.WhileAsync($"{wish.Action} in progress",
-            () => cluster.Api.ChangeAsync(target is null ? null : ClusterView.Api(target), HttpMethod.Post, "/" + wish.Action, body, cancellation), terminal);
+        var candidate = wish.Candidate is { Length: > 0 } named ? named : null;
+        var target = view.Leader ?? view.Members.FirstOrDefault(m => m.Name == candidate);
+        var node = target is null ? null : ClusterView.Api(target);
+        var answer = await Busy.WhileAsync($"{wish.Action} in progress", () => wish.IsSwitchover
+            ? cluster.Api.ChangeAsync(node, HttpMethod.Post, "/switchover",
+                new SwitchoverRequest(candidate, candidate is null ? wish.Site : null, wish.Leader, at is { } time ? ClusterVerb.IsoFormat(time) : null),
+                cancellation)
+            : cluster.Api.ChangeAsync(node, HttpMethod.Post, "/failover",
+                new FailoverRequest(candidate, AcceptDataLoss: wish.AcceptsDataLoss ? true : null), cancellation), terminal);
         if (answer.Status is 200 or 202)
         {
             terminal.Output.WriteLine($"{ClusterVerb.Timestamp()} {answer.Body}");
@@ -313,7 +293,7 @@ internal static class SwitchoverVerbs
         while (true)
         {
             var view = await cluster.ReadAsync(cancellation);
-            if (!scheduled || view.Document["scheduled_switchover"] is SettingMap || waited.Elapsed > ScheduleLimit)
+            if (!scheduled || view.Document.ScheduledSwitchover is not null || waited.Elapsed > ScheduleLimit)
             {
                 return view;
             }

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -17,11 +17,14 @@ namespace Patroni.Raft.Cli.Watching;
 /// <param name="Lags">Positions of the last minutes, oldest first.</param>
 /// <param name="ToldBy">The node that answered.</param>
 internal sealed record ClusterSight(
-    ClusterView View, ClusterState State, SettingMap Explained, ImmutableArray<EventRecord> Events, ImmutableArray<SurveyedVoter> Voters,
+    ClusterView View, ClusterState State, ExplainResponse Explained, ImmutableArray<EventRecord> Events, ImmutableArray<SurveyedVoter> Voters,
     LeaseSight? Lease, ImmutableArray<LagSample> Lags, Uri ToldBy)
 {
+    /// <summary>The current leader, or the reasons why there is none.</summary>
+    public SituationInfo Now => Explained.Now ?? new();
+
     /// <summary>What the node of this name says of itself; null when it does not answer.</summary>
-    public SettingMap? StatusOf(string name) => Voters.FirstOrDefault(voter => voter.Name == name)?.Status;
+    public AgentStatus? StatusOf(string name) => Voters.FirstOrDefault(voter => voter.Name == name)?.Status;
 
     /// <summary>
     /// Whether the node of this name answers; null where that cannot be told, because nobody but the node that told all this can be reached from here, as
@@ -56,8 +59,6 @@ internal sealed record LagSample(ImmutableSortedDictionary<string, long> Bytes)
     public const int IntervalSeconds = 5;
 
     /// <summary>The samples of <c>GET /ui/trend</c>.</summary>
-    public static ImmutableArray<LagSample> Read(SettingMap document) =>
-        [.. ((document["samples"] as SettingList)?.Items ?? []).OfType<SettingMap>().Select(static sample => new LagSample(sample.Section("lag").Entries
-            .Where(static lag => SettingReader.Integer(lag.Value) is not null)
-            .ToImmutableSortedDictionary(static lag => lag.Key, static lag => SettingReader.Integer(lag.Value)!.Value, StringComparer.Ordinal)))];
+    public static ImmutableArray<LagSample> Read(TrendResponse trend) =>
+        [.. trend.Samples.Select(static sample => new LagSample(sample.Lag.ToImmutableSortedDictionary(StringComparer.Ordinal)))];
 }

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Watching;
 
@@ -28,18 +28,18 @@ internal sealed class ClusterWatcher(ClusterClient cluster)
         var answer = await ReadAsync("/state", cancellation);
         var state = ReplicatedState.Parse(answer.Body);
         lease = LeaseSight.Of(state.Lease, lease, Environment.TickCount64);
-        var explained = (await ReadAsync("/explain?limit=0", cancellation)).Json as SettingMap ?? SettingMap.Empty;
+        var explained = (await ReadAsync("/explain?limit=0", cancellation)).As<ExplainResponse>() ?? new();
         var events = ReplicatedState.ParseEvents(
             (await ReadAsync(string.Create(CultureInfo.InvariantCulture, $"/events?limit={EventsShown}"), cancellation)).Body).Events;
         if (lags.IsEmpty || Environment.TickCount64 - lagsReadMs >= LagSample.IntervalSeconds * 1000)
         {
             // A node of an older version has none; everything else is shown all the same.
             var trend = await cluster.Api.GetAsync("/ui/trend", cancellation);
-            lags = trend is { IsSuccess: true, Json: SettingMap document } ? LagSample.Read(document) : [];
+            lags = trend.As<TrendResponse>() is { } document ? LagSample.Read(document) : [];
             lagsReadMs = Environment.TickCount64;
         }
 
-        await AskVotersAsync(GroupSurvey.MembersIn((SettingMap)answer.Json!), cancellation);
+        await AskVotersAsync(GroupSurvey.MembersIn(answer.Require<StateResponse>()), cancellation);
         return new(view, state, explained, events, voters, lease, lags, cluster.Api.Nodes[0]);
     }
 

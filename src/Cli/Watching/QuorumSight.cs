@@ -1,7 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.Cli.Watching;
@@ -26,8 +25,8 @@ internal sealed record QuorumSight(int Voters, int Up, bool IsLost)
     public static QuorumSight Of(ClusterSight sight) => new(
         sight.State.Peers.Values.Count(static peer => !peer.IsNonVoter),
         sight.State.Peers.Values.Count(peer => !peer.IsNonVoter && (sight.Answers(peer.Name.Value) ?? !IsAbsent(sight, peer.Name.Value))),
-        SettingReader.Text(sight.Explained.Section("now")["kind"]) == nameof(SituationKind.NoQuorum));
+        sight.Now.Kind == nameof(SituationKind.NoQuorum));
 
     private static bool IsAbsent(ClusterSight sight, string name) =>
-        sight.View.All.Any(member => ClusterView.Name(member) == name && ClusterView.AbsentSince(member) is not null);
+        sight.View.All.Any(member => member.Name == name && ClusterView.AbsentSince(member) is not null);
 }

@@ -1,7 +1,7 @@
 using System.Globalization;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 
@@ -53,22 +53,22 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
             : Situation(sight, nowMs);
         foreach (var line in ScreenText.Wrap($"{sight.View.Scope}: ", text, width)) yield return Painted(line, paint);
         if (trouble is not null) yield break;
-        var now = sight.Explained.Section("now");
-        var isLed = SettingReader.Text(now["kind"]) == nameof(SituationKind.Led);
-        var reasons = isLed ? [] : ((now["reasons"] as SettingList)?.Items ?? []).Select(static reason => SettingReader.Text(reason) ?? "").Take(5).ToList();
+        var now = sight.Now;
+        var isLed = now.Kind == nameof(SituationKind.Led);
+        List<string> reasons = isLed ? [] : [.. (now.Reasons ?? []).Take(5)];
         if (sight.View.IsPaused) reasons.Insert(0, "the cluster is paused: automatic failover is disabled");
-        if (sight.View.Document["scheduled_switchover"] is SettingMap planned)
-            reasons.Add($"a switchover is scheduled for {ApiTime.Text(planned["at"])}");
+        if (sight.View.Document.ScheduledSwitchover is { } planned)
+            reasons.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         foreach (var line in reasons.SelectMany(reason => ScreenText.Wrap("  - ", reason, width))) yield return line;
     }
 
     /// <summary>Who takes writes, and what would happen if that one died now.</summary>
     private static (string Text, Paint Paint) Situation(ClusterSight sight, long nowMs)
     {
-        var now = sight.Explained.Section("now");
-        if (SettingReader.Text(now["kind"]) != nameof(SituationKind.Led) || now["failover"] is SettingMap || sight.State.Leader is not { } leader)
+        var now = sight.Now;
+        if (now.Kind != nameof(SituationKind.Led) || now.Failover is not null || sight.State.Leader is not { } leader)
         {
-            return (SettingReader.Text(now["headline"]) ?? "The node did not report the leader", Paint.Bad);
+            return (now.Headline ?? "The node did not report the leader", Paint.Bad);
         }
 
         if (sight.Lease is { IsUnbounded: false } lease && lease.LeftMs(nowMs) < lease.TtlMs * LateShare)
@@ -76,9 +76,8 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
             return ($"{leader} is not renewing its lease. A failover starts when the lease expires", Paint.Bad);
         }
 
-        var role = sight.View.All.Any(static member => ClusterView.Role(member) == "standby_leader") ? "standby leader" : "primary";
-        var fit = ((sight.Explained["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>()
-            .Where(static one => SettingReader.Boolean(one["fit"]) == true).Select(static one => SettingReader.Text(one["name"])).ToList();
+        var role = sight.View.All.Any(static member => member.Role == "standby_leader") ? "standby leader" : "primary";
+        var fit = (sight.Explained.Takeover ?? []).Where(static one => one.Fit).Select(static one => one.Name).ToList();
         return fit.Count == 0
             ? ($"{leader} is {role}; no member can take over", Paint.Notice)
             : ($"{leader} is {role}; {string.Join(" and ", fit)} can take over", Paint.Good);
@@ -113,20 +112,20 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
             var shown = sight.Lags.TakeLast(trend).ToList();
             var highest = shown.SelectMany(static sample => sample.Bytes.Values).Append(NotableLag).Max();
             cells = [.. cells.Zip(rows,
-                (cell, row) => (IReadOnlyList<string>)[.. cell, Trend(sight, shown, highest, ClusterView.Name(row.Member)).PadLeft(trend)])];
+                (cell, row) => (IReadOnlyList<string>)[.. cell, Trend(sight, shown, highest, row.Member.Name).PadLeft(trend)])];
         }
 
         return PrettyTable.Draw("", columns, cells, colors ? (row, column) => Color(columns[column].Name, cells[row][column]) : null).Split('\n');
     }
 
-    private static IReadOnlyList<string> Row(ClusterSight sight, string shown, SettingMap member)
+    private static IReadOnlyList<string> Row(ClusterSight sight, string shown, ClusterMember member)
     {
         var isAbsent = ClusterView.AbsentSince(member) is not null;
         return
         [
-            shown, MemberTable.Title(ClusterView.Role(member)), SettingReader.Text(member["state"]) ?? "", SettingReader.Text(member["timeline"]) ?? "",
-            isAbsent ? "" : SettingReader.Text(sight.StatusOf(ClusterView.Name(member))?["upstream"]) ?? "",
-            !isAbsent && SettingReader.Integer(member["replay_lag"]) is { } lag ? SlotTable.Size(lag) : "",
+            shown, MemberTable.Title(member.Role), member.State, $"{member.Timeline}",
+            isAbsent ? "" : sight.StatusOf(member.Name)?.Upstream ?? "",
+            !isAbsent && member.ReplayLag?.Bytes is { } lag ? SlotTable.Size(lag) : "",
         ];
     }
 
@@ -153,7 +152,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
     {
         foreach (var member in sight.View.All)
         {
-            var name = ClusterView.Name(member);
+            var name = member.Name;
             foreach (var note in NotesOn(sight, name, member))
             {
                 foreach (var line in ScreenText.Wrap($"{name}: ", note, width)) yield return Painted(line, Paint.Notice);
@@ -167,7 +166,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
         }
     }
 
-    private static IEnumerable<string> NotesOn(ClusterSight sight, string name, SettingMap member)
+    private static IEnumerable<string> NotesOn(ClusterSight sight, string name, ClusterMember member)
     {
         foreach (var order in MemberTable.Orders(member)) yield return order;
         if (ClusterView.AbsentSince(member) is { } since)
@@ -182,14 +181,12 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
         }
 
         if (sight.Answers(name) == false) yield return "the REST API does not respond";
-        var takeover = ((sight.Explained["takeover"] as SettingList)?.Items ?? []).OfType<SettingMap>()
-            .FirstOrDefault(one => SettingReader.Text(one["name"]) == name);
-        if (SettingReader.Text(member["state"]) == "streaming" && SettingReader.Text(takeover?["reason"]) is { Length: > 0 } unfit)
+        var takeover = (sight.Explained.Takeover ?? []).FirstOrDefault(one => one.Name == name);
+        if (member.State == "streaming" && takeover?.Reason is { Length: > 0 } unfit)
             yield return $"cannot take over: {unfit}";
-        var raft = member.Section("raft");
-        if (SettingReader.Text(raft["job"]) is { Length: > 0 } job) yield return job;
+        if (member.Raft?.Job is { Length: > 0 } job) yield return job;
         foreach (var problem in ClusterView.Problems(member)) yield return problem.Describe();
-        if (SettingReader.Boolean(member["pending_restart"]) == true) yield return "a parameter change requires a restart";
+        if (member.PendingRestart == true) yield return "a parameter change requires a restart";
     }
 
     /// <summary>Newest first, so that the place to look at stays the same.</summary>

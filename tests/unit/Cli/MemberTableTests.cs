@@ -1,6 +1,6 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;
@@ -16,10 +16,9 @@ public sealed class MemberTableTests
 
     private static string Render(string members, MemberFormat format = MemberFormat.Pretty, bool extended = false, string more = "")
     {
-        var problems = new List<ConfigurationProblem>();
-        var document = SettingJson.ParseObject($$"""{"members": [{{members}}]{{more}}, "scope": "lab"}""", problems);
-        Assert.Empty(problems);
-        return MemberTable.Render(ClusterView.From(document!, "7711060563153238640"), format, extended);
+        var document = ApiJson.Read<ClusterResponse>($$"""{"members": [{{members}}]{{more}}, "scope": "lab"}""");
+        Assert.NotNull(document);
+        return MemberTable.Render(ClusterView.From(document, "7711060563153238640"), format, extended);
     }
 
     [Fact]

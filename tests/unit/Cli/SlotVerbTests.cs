@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Configuration;
@@ -76,7 +77,7 @@ public sealed class SlotVerbTests : IAsyncLifetime
     [Fact]
     public void A_change_feed_that_a_candidate_does_not_have_is_named()
     {
-        var feed = (SettingMap)SettingJson.ParseObject("""{"name": "feed", "type": "logical", "database": "shop"}""", new List<ConfigurationProblem>())!;
+        var feed = ApiJson.Read<SlotInfo>("""{"name": "feed", "type": "logical", "database": "shop"}""")!;
         MemberSlots[] members = [new("a", new("http://a"), [feed]), new("b", new("http://b"), [feed]), new("c", new("http://c"), []),
             new("d", new("http://d"), null)];
         Assert.Empty(SlotSurvey.LostFeeds([.. members], "a", ["b"]));
@@ -85,11 +86,10 @@ public sealed class SlotVerbTests : IAsyncLifetime
         Assert.Empty(SlotSurvey.LostFeeds([.. members], "c", ["a"]));
         Assert.Equal("d did not report its slots, so logical replication slots were not checked",
             Assert.Single(SlotSurvey.LostFeeds([.. members], "d", ["a"])));
-        var unready = (SettingMap)SettingJson.ParseObject("""{"name": "feed", "type": "logical", "database": "shop", "ready": false, "note": "why"}""",
-            new List<ConfigurationProblem>())!;
+        var unready = ApiJson.Read<SlotInfo>("""{"name": "feed", "type": "logical", "database": "shop", "ready": false, "note": "why"}""")!;
         Assert.Equal("logical replication slot feed (database shop) may be lost or miss changes if b takes over: why",
             Assert.Single(SlotSurvey.LostFeeds([new("a", new("http://a"), [feed]), new("b", new("http://b"), [unready])], "a", ["b"])));
-        var late = (SettingMap)SettingJson.ParseObject("""{"name": "archive", "type": "physical", "ready": false}""", new List<ConfigurationProblem>())!;
+        var late = ApiJson.Read<SlotInfo>("""{"name": "archive", "type": "physical", "ready": false}""")!;
         Assert.StartsWith("the consumer of replication slot archive will get an error if b takes over",
             Assert.Single(SlotSurvey.LostFeeds([new("a", new("http://a"), []), new("b", new("http://b"), [late])], "a", ["b"])));
     }

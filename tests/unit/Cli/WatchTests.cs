@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using System.Text.RegularExpressions;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Watching;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
 
@@ -42,11 +42,10 @@ public sealed partial class WatchTests : IAsyncLifetime
         for (int i = 0; i < 300 && seen.Voters.IsEmpty; i++) seen = await watcher.LookAsync(CancellationToken.None);
         Assert.Equal(["node0", "node1", "node2"], seen.Voters.Select(static voter => voter.Name));
         // The age grows with the real clock, and its length must not decide where a line wraps.
-        SettingMap now = seen.Explained.Section("now");
-        string headline = Ages().Replace(SettingReader.Text(now["headline"])!, "for (long) s");
+        string headline = Ages().Replace(seen.Now.Headline!, "for (long) s");
         return seen with
         {
-            Explained = seen.Explained.With("now", now.With("headline", new SettingScalar(headline, SettingScalarKind.Text))),
+            Explained = seen.Explained with { Now = seen.Now with { Headline = headline } },
             Lags = [],
             ToldBy = seen.Voters.First(voter => answering.Contains(voter.Name)).Api!,
             Voters = [.. seen.Voters.Select(
@@ -54,8 +53,8 @@ public sealed partial class WatchTests : IAsyncLifetime
                     { Status = !answering.Contains(voter.Name)
                         ? null
                         : voter.Name == seen.State.Leader?.Value
-                            ? SettingMap.Empty
-                            : SettingMap.Empty.With("upstream", new SettingScalar(seen.State.Leader?.Value ?? "", SettingScalarKind.Text)) })],
+                            ? new AgentStatus()
+                            : new AgentStatus(Upstream: seen.State.Leader?.Value ?? "") })],
         };
     }
 
