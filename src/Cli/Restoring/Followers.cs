@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -64,9 +65,9 @@ internal static class Followers
         }
     }
 
-    private static bool IsOn(SettingMap member, uint timeline, bool isPrimary) =>
-        SettingReader.Integer(member["timeline"]) == timeline
-        && (isPrimary ? SettingReader.Text(member["state"]) == "running" : SettingReader.Text(member["state"]) is "streaming" or "in archive recovery");
+    private static bool IsOn(ClusterMember member, uint timeline, bool isPrimary) =>
+        member.Timeline == timeline
+        && (isPrimary ? member.State == "running" : member.State is "streaming" or "in archive recovery");
 
     /// <summary>Whether its agent leaves it to people.</summary>
     private static async Task<bool> IsStuckAsync(ClusterClient cluster, Uri api, CancellationToken cancellation) =>

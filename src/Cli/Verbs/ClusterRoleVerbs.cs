@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.InteropServices;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.StateMachine.Configuration;
@@ -240,7 +241,7 @@ internal static class ClusterRoleVerbs
 
     private static async Task<Seen> LookAsync(ClusterClient cluster, ClusterView view, string former, CancellationToken cancellation)
     {
-        async Task<SettingMap?> StatusOf(SettingMap? member) => member is not null && ClusterView.Api(member) is { } api
+        async Task<SettingMap?> StatusOf(ClusterMember? member) => member is not null && ClusterView.Api(member) is { } api
             ? (await cluster.Api.TryGetAsync(api, "/patroni", cancellation))?.Json as SettingMap : null;
         var leader = await StatusOf(view.Leader);
         var old = await StatusOf(view.Members.FirstOrDefault(m => ClusterView.Name(m) == former));

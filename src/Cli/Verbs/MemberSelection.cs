@@ -1,7 +1,7 @@
 using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Verbs;
 
@@ -81,7 +81,7 @@ internal static class MemberSelection
     }
 
     /// <summary>A member that was chosen from this view.</summary>
-    public static SettingMap Find(ClusterView view, string name) => view.Members.First(m => ClusterView.Name(m) == name);
+    public static ClusterMember Find(ClusterView view, string name) => view.Members.First(m => ClusterView.Name(m) == name);
 
     /// <summary>Does something on one member after the other. One that refuses or cannot be asked does not keep the others from it.</summary>
     /// <param name="members">Their names.</param>

@@ -51,7 +51,7 @@ internal static partial class RestartVerb
         var body = wish.Pending ? SettingMap.Empty.With("restart_pending", new SettingScalar("true", SettingScalarKind.Boolean)) : SettingMap.Empty;
         if (wish.Pending && at is null)
         {
-            chosen = [.. chosen.Where(c => SettingReader.Boolean(MemberSelection.Find(view, c)["pending_restart"]) == true)];
+            chosen = [.. chosen.Where(c => MemberSelection.Find(view, c).PendingRestart == true)];
         }
 
         chosen = wish.Any && chosen.Count > 1 ? [chosen[Random.Shared.Next(chosen.Count)]] : chosen;
@@ -109,7 +109,7 @@ internal static partial class RestartVerb
         CancellationToken cancellation)
     {
         var api = MemberSelection.Api(view, member);
-        if (body["schedule"] is not null && force && MemberSelection.Find(view, member)["scheduled_restart"] is not null)
+        if (body["schedule"] is not null && force && MemberSelection.Find(view, member).ScheduledRestart is not null)
         {
             MemberSelection.Report(await cluster.Api.ChangeOnlyAsync(api, HttpMethod.Delete, "/restart", null, cancellation), member, "flush scheduled restart",
                 terminal, silentSuccess: true);

@@ -1,6 +1,6 @@
 using System.Diagnostics;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -124,10 +124,10 @@ internal static class SitePromotion
 
         foreach (var member in view.Members.Where(m => ClusterView.Name(m) != site.Name && !ClusterView.NoFailover(m) && Runs(m)))
         {
-            if (!Lsn.TryParse(SettingReader.Text(member["lsn"]), out var reached) || reached <= token.ShutdownLsn)
+            if (!Lsn.TryParse(member.Lsn, out var reached) || reached <= token.ShutdownLsn)
             {
                 return ($"{ClusterView.Name(member)} has received WAL up to "
-                    + $"{SettingReader.Text(member["lsn"]) ?? "an unknown position"}, but must pass {token.ShutdownLsn}",
+                    + $"{member.Lsn ?? "an unknown position"}, but must pass {token.ShutdownLsn}",
                     $"{site.Name} has all WAL. You can promote without --token, "
                         + $"but data is lost if {site.Name} fails before the replicas catch up");
             }
@@ -136,5 +136,5 @@ internal static class SitePromotion
         return null;
     }
 
-    private static bool Runs(SettingMap member) => SettingReader.Text(member["state"]) is "running" or "streaming" or "in archive recovery";
+    private static bool Runs(ClusterMember member) => member.State is "running" or "streaming" or "in archive recovery";
 }
