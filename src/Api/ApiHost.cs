@@ -174,6 +174,7 @@ public sealed class ApiHost : IAsyncDisposable
         app.MapConfig(api, access);
         app.MapHandover(api, access);
         app.MapOperations(api, access);
+        app.MapClusterOperations(api, access);
         app.MapModes(api, access);
         app.MapEvents(api, access);
         app.MapExplain(api);

@@ -86,6 +86,7 @@ public static class CommandLine
         ReloadVerb.AddTo(root, client, terminal);
         RestartVerb.AddTo(root, client, terminal);
         ReinitVerb.AddTo(root, client, terminal);
+        OperationVerbs.AddTo(root, client, terminal);
         FlushVerb.AddTo(root, client, terminal);
         InformationVerbs.AddTo(root, client, terminal);
         QueryVerb.AddTo(root, client, terminal);

@@ -62,6 +62,8 @@ public sealed record NodeSnapshot
     public string Reason { get; init; } = "";
     /// <summary>What long action runs and how far it is (for example <c>cloning from node1: 45 %</c>), or empty.</summary>
     public string ActionProgress { get; init; } = "";
+    /// <summary>The long action that runs, or null.</summary>
+    public ActionKind? RunningAction { get; init; }
     /// <summary>The Raft group as seen here.</summary>
     public required RaftView Raft { get; init; }
     /// <summary>Whether the group removed this node: what it knows of the cluster is the past, and no reader is to be sent to it.</summary>

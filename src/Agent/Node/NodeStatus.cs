@@ -100,6 +100,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Rule = decided.Rule,
             Reason = decided.Reason,
             ActionProgress = parts.Actions.Progress,
+            RunningAction = parts.Actions.Running?.Kind,
             Raft = RaftViews.Of(figures),
             IsRemoved = voter.Raft.IsRemoved,
             Upstream = (view.Server as StandbyServer)?.Upstream,

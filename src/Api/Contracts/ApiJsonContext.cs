@@ -43,4 +43,7 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(RemoveVoterRequest))]
 [JsonSerializable(typeof(TransferRequest))]
 [JsonSerializable(typeof(ExpireRequest))]
+[JsonSerializable(typeof(OperationRequest))]
+[JsonSerializable(typeof(OperationPlanResponse))]
+[JsonSerializable(typeof(OperationsResponse))]
 internal sealed partial class ApiJsonContext : JsonSerializerContext;

@@ -80,7 +80,8 @@ public sealed record ScheduledSwitchoverInfo(string At = "", string? From = null
 
 /// <summary>The key <c>raft</c> of the cluster.</summary>
 public sealed record ClusterDetails(
-    [Doc("Insecure settings of members; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null);
+    [Doc("Insecure settings of members; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null,
+    [Doc("The running operation; absent when there is none.")] OperationInfo? Operation = null);
 
 /// <summary>An insecure setting, and the members that have the setting.</summary>
 public sealed record WarningInfo(string Code, string Message, IReadOnlyList<string> Members);

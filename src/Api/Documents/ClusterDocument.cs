@@ -33,6 +33,7 @@ internal static class ClusterDocument
             from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
             group member.Name.Value by code into members
             select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members]));
+        OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow) : null;
         return new(
             Members: [.. state.Members.Values.Select(member => BuildMember(snapshot, member, leaderLsn))],
             Pause: Omitted.IfFalse(state.Settings.Pause),
@@ -40,7 +41,7 @@ internal static class ClusterDocument
                 ? new(at, request.Leader?.Value, request.Candidate?.Value)
                 : null,
             Scope: snapshot.Scope,
-            Raft: warnings is null ? null : new(warnings));
+            Raft: warnings is null && operation is null ? null : new(warnings, operation));
     }
 
     /// <summary>Patroni writes a known lag before its position, and an unknown lag after its position.</summary>

@@ -31,6 +31,8 @@ internal sealed class RaftMetrics
     private readonly Gauge slotStatus;
     private readonly Gauge maintenance;
     private readonly Gauge fenced;
+    private readonly Gauge operation;
+    private readonly Gauge operationFailed;
     private readonly Gauge problem;
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
@@ -73,6 +75,9 @@ internal sealed class RaftMetrics
             "Always 1. The status label is the wal_status of the replication slot: reserved, extended, unreserved or lost.",
             labelNames: ["slot", "status"]);
         maintenance = make.CreateGauge("patroni_raft_maintenance", "Value is 1 if this node is in node maintenance, 0 otherwise.");
+        operation = make.CreateGauge("patroni_raft_operation", "Value is 1 for the running operation. Absent while none runs.",
+            labelNames: ["kind", "step"]);
+        operationFailed = make.CreateGauge("patroni_raft_operation_failed", "Value is 1 if the newest operation failed, 0 otherwise.");
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if a manual fence keeps PostgreSQL stopped on this node, 0 otherwise.");
         problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
         diskTrouble = make.CreateGauge(
@@ -128,6 +133,13 @@ internal sealed class RaftMetrics
         foreach (string address in known?.Addresses ?? []) vip.WithLabels(address).Set(known!.Here.Contains(address) ? 1 : 0);
     }
 
+    private void SetOperation(ClusterState state)
+    {
+        foreach (string[] labels in operation.GetAllLabelValues().ToArray()) operation.RemoveLabelled(labels);
+        if (state.Operation is { } running) operation.WithLabels(running.Kind, running.Step.Name).Set(1);
+        operationFailed.Set(state.Operations is [.., { Status: OperationStatus.Failed }] ? 1 : 0);
+    }
+
     private void SetProblems(ProblemList problems)
     {
         foreach (string[] labels in problem.GetAllLabelValues().ToArray()) problem.RemoveLabelled(labels);
@@ -158,6 +170,7 @@ internal sealed class RaftMetrics
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
             SetProblems(ProblemsDocument.Of(snapshot));
             SetVip(snapshot.Vip);
+            SetOperation(snapshot.State);
             syncStandbys.Set(sync.Confirmed);
             syncQuorum.Set(snapshot.State.Sync.Quorum);
             syncDegraded.Set(sync.DegradedSinceMs is { } since ? (snapshot.LastTurnMs - since) / 1000d : 0);

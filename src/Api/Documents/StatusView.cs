@@ -41,7 +41,7 @@ internal sealed class StatusView
         ReplicationState = postgres is null ? "" : snapshot.Report.ReplicationState;
         bool inSet = Role == PostgresRole.Replica && settings.SynchronousMode != SynchronousMode.Off
             && snapshot.State.Sync.Contains(snapshot.Self, snapshot.Report.Incarnation);
-        IsSetAside = snapshot.State.Members.GetValueOrDefault(snapshot.Self) is { IsSetAside: true };
+        IsSetAside = snapshot.State.Members.GetValueOrDefault(snapshot.Self) is { IsSetAside: true } || snapshot.State.IsDrained(snapshot.Self);
         IsSyncStandby = inSet && settings.SynchronousMode == SynchronousMode.On;
         IsQuorumStandby = inSet && settings.SynchronousMode == SynchronousMode.Quorum;
     }

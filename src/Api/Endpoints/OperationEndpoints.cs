@@ -85,7 +85,7 @@ internal static class OperationEndpoints
         {
             null => (503, "Cluster has no leader, can not reinitialize"),
             { } leader when leader == view.Snapshot.Self => (503, "I am the leader, can not reinitialize"),
-            _ => await api.Node.ReinitializeAsync(force, fromLeader, context.RequestAborted) is { Succeeded: false } failed
+            _ => await ReinitRequest.RunAsync(context, api, force, fromLeader) is { Succeeded: false } failed
                 ? (503, failed.Message)
                 : (200, "reinitialize started"),
         };

@@ -63,7 +63,8 @@ public static class MemberTable
             MemberFormat.Yaml => YamlText.Block(Objects(columns, rows)) + "\n",
             MemberFormat.Tsv =>
                 string.Concat(rows.Select(r => r.Select(v => Text(v, format)).ToArray()).Prepend(columns).Select(r => string.Join('\t', r) + "\n")),
-            _ => Framed(view, columns, rows, format, colors) + Notes(view) + ServiceInfo(view.Document),
+            _ => Framed(view, columns, rows, format, colors) + Notes(view) + ServiceInfo(view.Document)
+                + (view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n" : ""),
         };
     }
 

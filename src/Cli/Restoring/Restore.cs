@@ -2,6 +2,7 @@ using System.Data.Common;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Postgres;
@@ -9,6 +10,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Restoring;
@@ -150,7 +152,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     }
 
     /// <summary>Has the primary come back with the restored data, and sees the others follow.</summary>
-    public async Task AcceptAsync(CancellationToken cancellation)
+    public async Task AcceptAsync(bool isCheck, CancellationToken cancellation)
     {
         ClusterView view = await RequirePrimaryAsync(cancellation);
         if (copy.Note is not { IsFilled: true } note)
@@ -165,6 +167,18 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             $"Cluster {settings.Scope} will be reset to {note.Target}. All later commits will be removed from the cluster. "
                 + $"PostgreSQL on {node.Name} will restart.");
         terminal.Output.WriteLine($"The current data will be kept in {places}.");
+        var operations = new OperationClient(cluster);
+        Task<OperationPlanResponse> StartAsync(uint timeline, bool check) => operations.StartAsync(
+            view, RestoreReplicasParameters.Kind, new(timeline), OperationParameters.Default.RestoreReplicasParameters, check, cancellation);
+
+        // The copy gets its timeline only when it is finished, which a refusal must come before.
+        var plan = isCheck || await operations.AreAvailableAsync(cancellation) ? await StartAsync(uint.MaxValue, check: true) : null;
+        if (isCheck)
+        {
+            OperationDisplay.Plan(plan!, terminal);
+            return;
+        }
+
         Confirm("Are you sure?");
         if (await copy.FinishAsync(keptAt, cancellation) is { } problem)
         {
@@ -178,11 +192,14 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         await copy.CommitOnPrimaryAsync(cancellation);
+        var operation = plan is null ? null : (await StartAsync(data.Timeline.Value, check: false)).Operation;
         var answer = await Busy.WhileAsync($"restarting {node.Name}",
             () => cluster.Api.ChangeOnlyAsync(ClusterView.Api(view.Leader!)!, HttpMethod.Post, "/restart",
             SettingMap.Empty.With("restored", new SettingScalar("true", SettingScalarKind.Boolean)), cancellation), terminal);
         if (!answer.IsSuccess)
         {
+            // The operation may have ended already, so the response does not matter.
+            if (operation is not null) await cluster.Api.ChangeAsync(null, HttpMethod.Delete, $"/operations/{operation.Id}", (SettingValue?)null, cancellation);
             throw new CliException($"{answer.Body.Trim().TrimEnd('.')}. The cluster still has its previous data, "
                 + "and the restored copy still exists.");
         }
@@ -191,7 +208,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         copy.Remove();
         terminal.Output.WriteLine($"{node.Name} now has the data as of {note.Target}. The previous data is in {places}. "
             + "Delete the previous data when you no longer need it.");
-        await Followers.SeeThemFollowAsync(cluster, node.Name.Value, data.Timeline.Value, terminal, cancellation);
+        await ReplicaPhase.FollowAsync(cluster, operation, terminal, cancellation);
         terminal.Output.WriteLine(
             $"Success: {settings.Scope} was restored to {note.Target}. Take a new backup now: "
                 + "a replica created from an older backup may contain the discarded transactions.");

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -23,7 +24,8 @@ internal static class ReinitVerb
         var (name, members, force) = (ClusterVerb.RequiredClusterName(), ClusterVerb.MemberNames(), ClusterVerb.Force());
         var fromLeader = new Option<bool>("--from-leader") { Description = "Get basebackup from leader" };
         var wait = new Option<bool>("--wait") { Description = "Wait until reinitialization completes" };
-        var command = new Command("reinit", "Reinitialize cluster member") { name, members, ClusterVerb.Group(), force, fromLeader, wait };
+        var check = OperationDisplay.Check();
+        var command = new Command("reinit", "Reinitialize cluster member") { name, members, ClusterVerb.Group(), force, fromLeader, wait, check };
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
@@ -31,6 +33,17 @@ internal static class ReinitVerb
             using var opened = cluster;
             var forced = parsed.GetValue(force);
             var chosen = MemberSelection.Choose(view, parsed.GetValue(members) ?? [], "replica", forced, "reinitialize", terminal);
+            if (parsed.GetValue(check))
+            {
+                foreach (var member in chosen)
+                {
+                    OperationDisplay.Plan(await new OperationClient(cluster).StartAsync(view, ReinitParameters.Kind, new(member, parsed.GetValue(fromLeader), forced),
+                        OperationParameters.Default.ReinitParameters, isCheck: true, stop), terminal);
+                }
+
+                return 0;
+            }
+
             MemberSelection.Confirm(chosen, forced, "reinitialize", terminal);
             var started = new List<(string, Uri, ReinitWait.Former)>();
             var code = await MemberSelection.ForEachAsync(chosen, async member =>

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -21,13 +22,36 @@ internal static partial class RestartVerb
         var version = new Option<string?>("--pg-version") { Description = "Restart if the PostgreSQL version is less than provided (e.g. 9.5.2)" };
         var pending = new Option<bool>("--pending") { Description = "Restart if pending" };
         var timeout = new Option<string?>("--timeout") { Description = "Return error and fail over if necessary when restarting takes longer than this." };
+        var rolling = new Option<bool>("--rolling")
+        { Description = "Restart one member at a time in a safe order, and move the primary by a switchover. --timeout then limits each step (default: 300 s)" };
+        var drain = new Option<string?>("--drain")
+        { Description = "With --rolling: how long a replica fails its health checks before it restarts (default: 10 s)", HelpName = "SECONDS" };
+        var check = OperationDisplay.Check();
         var command = new Command("restart", "Restart cluster member")
-            { name, members, ClusterVerb.Group(), role, any, scheduled, version, pending, timeout, force };
+            { name, members, ClusterVerb.Group(), role, any, scheduled, version, pending, timeout, force, rolling, drain, check };
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
+            var isRolling = parsed.GetValue(rolling);
+            if (isRolling && (parsed.GetValue(members) is [_, ..] || parsed.GetValue(any) || parsed.GetValue(role) is not (null or "any")))
+            {
+                throw new CliException("--rolling chooses the members itself. Omit the member names, --role and --any.");
+            }
+
+            if (!isRolling && (parsed.GetValue(check) || parsed.GetValue(drain) is not null))
+            {
+                throw new CliException("--check and --drain need --rolling.");
+            }
+
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
+            if (isRolling)
+            {
+                var goal = new RollingRestartParameters(parsed.GetValue(pending), parsed.GetValue(version), ClusterVerb.Scheduled(parsed.GetValue(scheduled)));
+                goal = goal with { Drain = Seconds(parsed, drain) ?? goal.Drain, Timeout = Seconds(parsed, timeout) ?? goal.Timeout };
+                return await RollingRestart.RunAsync(cluster, view, goal, parsed.GetValue(check), parsed.GetValue(force), terminal, stop);
+            }
+
             var chosen = MemberSelection.Choose(view, parsed.GetValue(members) ?? [], parsed.GetValue(role) ?? "any", parsed.GetValue(force), "restart",
                 terminal);
             var wish = new Wish(parsed.GetValue(any), parsed.GetValue(scheduled), parsed.GetValue(version), parsed.GetValue(pending), parsed.GetValue(timeout),
@@ -37,6 +61,11 @@ internal static partial class RestartVerb
                 terminal);
         });
     }
+
+    private static double? Seconds(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) is { } text
+        ? SettingReader.Milliseconds(new SettingScalar(text, SettingScalarKind.Text)) / 1000d
+            ?? throw new CliException($"Invalid value for '{option.Name}': '{text}' is not a duration such as 30 or 5min.")
+        : null;
 
     private static (SettingMap Body, IReadOnlyList<string> Targets) Complete(Wish wish, ClusterView view, IReadOnlyList<string> chosen, Terminal terminal)
     {
@@ -55,6 +84,11 @@ internal static partial class RestartVerb
         }
 
         chosen = wish.Any && chosen.Count > 1 ? [chosen[Random.Shared.Next(chosen.Count)]] : chosen;
+        if (RollingRestart.WrongOrder(view, chosen) is { } wrong)
+        {
+            terminal.Error.WriteLine($"Warning: {wrong}. 'restart --rolling --pending' uses the right order.");
+        }
+
         Confirm(wish, at, chosen, terminal);
         var version = wish.Version ?? (wish.Force ? "" : terminal.Prompt("Restart if the PostgreSQL version is less than provided (e.g. 9.5.2) ", ""));
         if (version.Length > 0)

@@ -1,14 +1,12 @@
 using System.Diagnostics;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Verbs;
 
-/// <summary>
-/// What is asked before a standby cluster is promoted. Two writable sites are the classic accident: whoever promotes while the other side still writes loses
-/// what it writes from then on, and has to say that this is meant.
-/// </summary>
+/// <summary>The checks before a promotion, for <see cref="LegacyRoleChange"/>.</summary>
 internal static class SitePromotion
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
@@ -31,8 +29,7 @@ internal static class SitePromotion
         var token = tokenText is null
             ? null
             : DemotionToken.Parse(tokenText)
-                ?? throw new CliException($"'{tokenText}' is not a valid token. Use the token that demote-cluster printed, "
-                    + "such as 7711060563153238640:3:0/5000028.");
+                ?? throw new CliException($"{PromotionRules.NoToken(tokenText)}.");
         var start = Stopwatch.GetTimestamp();
         var told = "";
         while (true)
@@ -40,7 +37,7 @@ internal static class SitePromotion
             var view = await cluster.ReadAsync(cancellation);
             var site = await SiteStatus.OfAsync(cluster, view.Leader, cancellation);
             // For a token another leader is waited for; the one of a moment ago may just have failed.
-            if ((site is not null || token is null) && WhatIsLost(site, token) is { } loss)
+            if ((site is not null || token is null) && PromotionRules.WhatIsLost(site is null ? null : Facts(site), token is not null) is { } loss)
             {
                 // Who gives a token wants to lose nothing; --force then only means that nothing is asked.
                 if (!force || token is not null) throw new CliException($"{loss.Sentence}. {loss.Advice}. Nothing was changed.");
@@ -57,56 +54,21 @@ internal static class SitePromotion
         }
     }
 
-    /// <summary>What the other site has, or will have, that is lost by a promotion now, and what to do about it; null when nothing is known to be.</summary>
-    private static (string Sentence, string Advice)? WhatIsLost(SiteStatus? site, DemotionToken? token)
-    {
-        if (site is null)
-            return ("The standby leader did not report whether the remote primary still accepts writes",
-                "Try again, or use --force if you are sure that the remote primary is stopped");
-        if (token is null && site.Remote is { Refusal: { Length: > 0 } refusal })
+    private static SiteFacts Facts(SiteStatus site) =>
+        new(site.Name, ulong.TryParse(site.SystemIdentifier, out var identifier) ? identifier : 0, new((uint)site.Timeline), site.Position)
         {
-            return ($"A remote server is running and may still accept writes. Its status query failed ({refusal})",
-                "Try again, or use --force if you are sure that the server accepts no writes");
-        }
-
-        if (site.Remote is not { Address.Length: > 0 } remote || remote.SystemIdentifier != site.SystemIdentifier) return null;
-        var behind = Lsn.Lag(site.Position, remote.Position);
-        if (remote.IsWritable)
-        {
-            return ($"The remote primary {remote.Address} still accepts writes. A promotion causes split brain, "
-                + $"and loses {behind} bytes of WAL and all later writes on that server",
-                token is null
-                    ? "Run demote-cluster on the remote cluster and pass its token with --token. Alternatively, "
-                        + "use --force and stop the remote primary"
-                    : "The demotion that produced this token was undone. Run demote-cluster again and pass the new token. "
-                        + "Alternatively, use --force without --token and stop the remote primary");
-        }
-
-        return behind > 0 && token is null
-            ? ($"{remote.Address} has {behind} bytes of WAL that this cluster has not received",
-                "To wait for this WAL, pass the token from demote-cluster with --token. To accept the data loss, use --force")
-            : null;
-    }
+            Remote = site.Remote is { Address.Length: > 0 } remote && remote.SystemIdentifier == site.SystemIdentifier
+                ? (remote.Address, remote.Position, remote.IsWritable)
+                : null,
+            Refusal = site.Remote?.Refusal ?? "",
+        };
 
     /// <summary>
     /// Who has not come to the end yet, or null. All members that run are asked: another may have to be promoted if the leader fails in this very moment.
     /// </summary>
     private static (string Sentence, string Advice)? WhatIsMissing(ClusterView view, SiteStatus site, DemotionToken token, bool appliesLate)
     {
-        if (site.SystemIdentifier != token.SystemIdentifier.ToString(System.Globalization.CultureInfo.InvariantCulture))
-            throw new CliException("The token belongs to another cluster: "
-                + $"its system identifier is {token.SystemIdentifier}, not {site.SystemIdentifier}. Nothing was changed.");
-        if (site.Timeline > token.Timeline.Value)
-            throw new CliException(
-                $"The token is outdated: it is for timeline {token.Timeline}, "
-                    + $"but this cluster is on timeline {site.Timeline}. Use the token of the latest demotion. "
-                    + "Nothing was changed.");
-        if (token.IsExceededBy(new((uint)site.Timeline), site.Position))
-            throw new CliException(
-                $"{site.Name} has WAL up to {site.Position} on timeline {site.Timeline}, "
-                    + $"beyond the token's position {token.ShutdownLsn}. Use the token of the latest demotion. "
-                    + "If this is the latest token, this cluster has diverged from the remote cluster and must be "
-                    + "re-created. Nothing was changed.");
+        if (PromotionRules.WhyUnusable(token, Facts(site)) is { } unusable) throw new CliException($"{unusable}. Nothing was changed.");
         if (site.Timeline < token.Timeline.Value || site.Position <= token.ShutdownLsn)
         {
             return ($"{site.Name} has received WAL up to {site.Position}, but must pass {token.ShutdownLsn} on timeline "

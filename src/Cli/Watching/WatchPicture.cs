@@ -57,6 +57,7 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
         var isLed = now.Kind == nameof(SituationKind.Led);
         List<string> reasons = isLed ? [] : [.. (now.Reasons ?? []).Take(5)];
         if (sight.View.IsPaused) reasons.Insert(0, "the cluster is paused: automatic failover is disabled");
+        if (sight.View.Document.Raft?.Operation is { } running) reasons.Add($"operation {running.Id} ({running.Kind}) is running: {OperationText.Progress(running)}");
         if (sight.View.Document.ScheduledSwitchover is { } planned)
             reasons.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         foreach (var line in reasons.SelectMany(reason => ScreenText.Wrap("  - ", reason, width))) yield return line;

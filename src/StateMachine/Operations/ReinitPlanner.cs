@@ -38,7 +38,8 @@ internal sealed class ReinitPlanner() : OperationPlanner<ReinitParameters>(Opera
         if (state.Leadership is not Led) return NotReady("Cluster has no leader, can not reinitialize");
         if (member.Presence != MemberPresence.Alive) return NotReady($"the agent of {node} is not reporting");
         ImmutableArray<MemberTask> others = state.Operation is { Kind: ReinitParameters.Kind } running ? running.Step.Tasks : [];
-        if (!parameters.Force && (member.Report.State == PostgresState.CreatingReplica || others.Any(task => task.Node == node && task.IsOpen)))
+        if (!parameters.Force && (member.Report is { State: PostgresState.CreatingReplica, ActionProgress.Length: > 0 }
+            || others.Any(task => task.Node == node && task.IsOpen)))
             return NotReady("reinitialize already in progress");
         var task = new MemberTask(node, parameters.FromLeader ? TaskKind.RecloneFromLeader : TaskKind.Reclone)
         { Incarnation = member.Report.Incarnation, Interrupts = parameters.Force };

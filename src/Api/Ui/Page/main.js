@@ -81,10 +81,13 @@ function showHeadline(seen) {
 
 function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
+  const operation = cluster.raft?.operation;
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     (cluster.raft?.warnings ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
+    operation && el('p.notice', { 'data-key': 'operation' }, `Operation ${operation.id} (${operation.kind}) is in the step ${operation.step}`
+      + `${operation.member ? ` on ${operation.member}` : ''}${operation.waiting_for ? `, waiting for ${operation.waiting_for}` : ''}.`),
     planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${clock(Date.parse(planned.at))}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),
     waiting.length > 0 && el('p.notice', { 'data-key': 'restart' }, `${waiting.join(', ')} ${waiting.length > 1 ? 'need' : 'needs'} a restart for the configuration to take effect.`));
 }

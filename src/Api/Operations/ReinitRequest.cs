@@ -1,0 +1,50 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent.Node;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Api.Operations;
+
+/// <summary>
+/// <c>POST /reinitialize</c> as an operation. A repair must stay possible when no operation can start: during an upgrade of the
+/// agents, beside another operation, and on a member that cannot follow the Raft log. The agent then takes the request directly.
+/// </summary>
+internal static class ReinitRequest
+{
+    /// <summary>How long the response waits for a refusal. Stopping PostgreSQL and removing its data can take much longer.</summary>
+    private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(4);
+    private static readonly OperationResult Started = new(true, "reinitialize started");
+
+    public static async Task<OperationResult> RunAsync(HttpContext context, ApiContext api, bool force, bool fromLeader)
+    {
+        NodeSnapshot node = api.View.Snapshot;
+        bool followsLog = node is { State.FeatureLevel: >= Operation.Level, Raft.LeaderAddress.Length: > 0, Report.DiskTrouble: "", IsWitness: false };
+        // The agent refuses this case itself, and names what it is doing.
+        bool isBusy = !force && node.RunningAction is not (null or ActionKind.Follow);
+        if (followsLog && !isBusy)
+        {
+            string parameters = JsonSerializer.Serialize(new(node.Self.Value, fromLeader, force), OperationParameters.Default.ReinitParameters);
+            (OperationPlan plan, _, long index) = await OperationStarter.StartAsync(context, api, ReinitParameters.Kind, parameters, isCheck: false);
+            if (plan is OperationPlan.Refused { Code: OutcomeCode.NotReady } refused) return new(false, refused.Reason);
+            if (plan is OperationPlan.Ready) return await AnswerAsync(api, node.Self, index, context.RequestAborted);
+        }
+        return await api.Node.ReinitializeAsync(force, fromLeader, context.RequestAborted);
+    }
+
+    private static async Task<OperationResult> AnswerAsync(ApiContext api, NodeName self, long index, CancellationToken cancellation)
+    {
+        OperationResult? ResultIn(ClusterState state) => (OperationStarter.At(state, index), OperationStarter.At(state, index)?.Step.TaskOf(self)) switch
+        {
+            (_, { State: TaskState.Failed } task) => new(false, task.Reason),
+            ({ Status: OperationStatus.Running }, { State: TaskState.Pending }) => null,
+            ({ } ended, { State: TaskState.Pending }) => new(false, $"reinitialize was not started: {ended.Reason}"),
+            _ => Started,
+        };
+        return await api.Node.WaitForAsync(state => ResultIn(state) is not null, AnswerLimit, cancellation) is { } answered
+            ? ResultIn(api.Observe(answered))!
+            : Started;
+    }
+}
