@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
@@ -54,7 +55,9 @@ internal static class HandoverEndpoints
         FailsafePromise? promise = plan.Command.Kind == HandoverKind.Failover ? api.Node.Snapshot.Promise : null;
         if (promise is not null) seconds += (int)Math.Clamp((promise.UntilMs - api.Node.NowMs) / 1000, 0, state.Settings.TtlMs / 1000) + 1;
         ClusterState? decided = await api.Node.WaitForAsync(now => result.Of(now) is not null, TimeSpan.FromSeconds(seconds), context.RequestAborted);
-        return decided is null ? result.Unknown(seconds, promise, api.Node.Snapshot.State) : result.Of(api.Observe(decided))!.Value;
+        if (decided is not null) return result.Of(api.Observe(decided))!.Value;
+        context.Response.Headers[ReplyCodes.Header] = ReplyCodes.HandoverUnknown;
+        return result.Unknown(seconds, promise, api.Node.Snapshot.State);
     }
 
     /// <summary>The state moved between the checks and the log; the words are those of the checks where they have some.</summary>

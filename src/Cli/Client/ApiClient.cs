@@ -18,6 +18,9 @@ public sealed record ApiAnswer(int Status, string Body, string? ETag = null)
     /// <summary>What the node says beside the body about settings that hold otherwise than they were written.</summary>
     public IReadOnlyList<string> Notes { get; init; } = [];
 
+    /// <summary>One of <see cref="ReplyCodes"/>; <c>null</c> when the status says everything.</summary>
+    public string? Code { get; init; }
+
     /// <summary>2xx.</summary>
     public bool IsSuccess => Status is >= 200 and < 300;
 
@@ -320,6 +323,7 @@ public sealed class ApiClient : IDisposable
             return new((int)answer.StatusCode, text, answer.Headers.ETag?.ToString())
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],
+                Code = answer.Headers.TryGetValues(ReplyCodes.Header, out var codes) ? codes.First() : LegacyReplyCodes.Of((int)answer.StatusCode, text),
                 Url = request.RequestUri,
             };
         }

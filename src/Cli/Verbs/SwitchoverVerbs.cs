@@ -281,7 +281,7 @@ internal static class SwitchoverVerbs
             return 0;
         }
 
-        var result = answer.Body.Contains("status unknown", StringComparison.OrdinalIgnoreCase) ? "result unknown" : "failed";
+        var result = answer.Code == ReplyCodes.HandoverUnknown ? "result unknown" : "failed";
         terminal.Output.WriteLine($"{char.ToUpperInvariant(wish.Action[0])}{wish.Action[1..]} {result}, details: {answer.Status}, {answer.Body}");
         return 1; // patronictl ends with 0 here; a script would take it for done.
     }

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
@@ -185,6 +186,21 @@ public sealed class HandoverEndpointTests
         Assert.Equal(
             (200, "Switched over to \"node2\" instead of \"node1\""),
             await api.SendAsync("POST", "/switchover", """{"leader":"node0","candidate":"node1"}"""));
+    }
+
+    [Theory]
+    [InlineData(false, ReplyCodes.HandoverUnknown)]
+    [InlineData(true, null)]
+    public async Task Only_an_undecided_switchover_has_the_code_for_an_unknown_result(bool isDropped, string? code)
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        api.Node.TimesOutAtOnce = true;
+        api.Node.Reaction = command =>
+        {
+            if (isDropped && command is RequestHandover) api.Node.Do(new ClearHandover(0, "node1 fell behind"));
+        };
+        var (status, _, response) = await api.SendForHeadersAsync("POST", "/switchover", """{"leader":"node0","candidate":"node1"}""");
+        Assert.Equal((503, code), (status, response.Headers.TryGetValues(ReplyCodes.Header, out var sent) ? sent.Single() : null));
     }
 
     [Fact]

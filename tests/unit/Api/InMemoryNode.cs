@@ -113,6 +113,9 @@ internal sealed class InMemoryNode : INode
     public Task<ClusterState> ReadAsync(TimeSpan timeout, CancellationToken cancellation) =>
         HasQuorum ? Task.FromResult(Cluster.State) : throw new ClusterUnavailableException("The Raft group has no quorum.");
 
+    /// <summary>Whether a wait for a condition that does not hold yet ends immediately.</summary>
+    public bool TimesOutAtOnce { get; set; }
+
     public async Task<ClusterState?> WaitForAsync(Func<ClusterState, bool> condition, TimeSpan timeout, CancellationToken cancellation)
     {
         Waiting?.Invoke();
@@ -124,7 +127,7 @@ internal sealed class InMemoryNode : INode
         }
         try
         {
-            return await done.Task.WaitAsync(timeout, cancellation);
+            return await done.Task.WaitAsync(TimesOutAtOnce ? TimeSpan.Zero : timeout, cancellation);
         }
         catch (TimeoutException)
         {

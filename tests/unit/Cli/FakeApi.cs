@@ -21,6 +21,9 @@ internal sealed class FakeApi : IAsyncDisposable
     /// <summary>What the answers to changes say beside their bodies.</summary>
     public string[] Notes { get; set; } = [];
 
+    /// <summary>The reply code that answers to changes carry.</summary>
+    public string? Code { get; set; }
+
     /// <summary>What was asked, without reads of the cluster.</summary>
     public ConcurrentQueue<string> Requests { get; } = new();
 
@@ -93,6 +96,7 @@ internal sealed class FakeApi : IAsyncDisposable
         context.Response.StatusCode = status;
         context.Response.Headers.ETag = key == "GET /config" ? "\"7\"" : default(string);
         if (context.Request.Method != "GET") context.Response.Headers["Raft-Note"] = Notes;
+        if (context.Request.Method != "GET") context.Response.Headers["Raft-Code"] = Code;
         // Before the client has it: whatever changes now counts for its next question.
         Answered(key);
         await context.Response.WriteAsync(body.Replace("URL", Url));
