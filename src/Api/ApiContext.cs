@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Api.Ui;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
@@ -23,6 +24,14 @@ internal sealed class ApiContext(INode node, ApiOptions options)
 
     /// <summary>The product's own metrics of this node.</summary>
     public RaftMetrics RaftMetrics { get; } = new(node.Snapshot.Scope, node.Snapshot.Self.Value);
+
+    /// <summary>The access rules. The host creates them before it listens.</summary>
+    /// <exception cref="ApiStartException">A network of the allowlist cannot be read.</exception>
+    public AccessControl Access => field ??= new(this);
+
+    public ExplainDocument Explanation => field ??= new(this);
+
+    public Trend Trend { get; } = new();
 
     /// <summary>Where the API logs.</summary>
     public ILogger Log { get; init; } = NullLogger.Instance;

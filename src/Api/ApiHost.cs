@@ -16,6 +16,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Endpoints;
 using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Api.Routing;
 using Patroni.Raft.Api.Ui;
 using Patroni.Raft.Raft;
 
@@ -74,7 +75,7 @@ public sealed class ApiHost : IAsyncDisposable
         ILogger log = loggers.CreateLogger("Patroni.Raft.Api");
         var api = new ApiContext(node, options) { Log = log };
         node.Committed += api.RaftMetrics.Committed;
-        var access = new AccessControl(api);
+        AccessControl access = api.Access;
         var guard = new RequestGuard(log);
         guard.Use(SectionReload.Headers(options, node));
         var gate = new ConnectionGate(options.Connections);
@@ -86,12 +87,13 @@ public sealed class ApiHost : IAsyncDisposable
         if (shared is not null) app.Use(SharedListener.Misdirected);
         app.Use(new Origins(api, access).Middleware);
         app.Use(access.Signatures);
-        var trend = new Trend();
-        Map(app, api, access, trend);
+        foreach (ApiRoute route in RouteTable.All) route.Map(app, api);
+        app.MapOperations(api, access);
+        app.MapOtherPaths(api);
         try
         {
             await app.StartAsync(cancellation);
-            _ = trend.RunAsync(api);
+            _ = api.Trend.RunAsync(api);
             return new(app, api, certificates);
         }
         catch (Exception error)
@@ -158,29 +160,6 @@ public sealed class ApiHost : IAsyncDisposable
         await StopAsync();
         api.Node.Committed -= api.RaftMetrics.Committed;
         await app.DisposeAsync();
-    }
-
-    private static void Map(WebApplication app, ApiContext api, AccessControl access, Trend trend)
-    {
-        app.MapHealthChecks(api);
-        app.MapStatus(api);
-        app.MapCluster(api);
-        app.MapState(api);
-        app.MapMetrics(api);
-        app.MapSlots(api, access);
-        app.MapSite(api);
-        app.MapPoolers(api);
-        app.MapFailsafe(api, access);
-        app.MapConfig(api, access);
-        app.MapHandover(api, access);
-        app.MapOperations(api, access);
-        app.MapModes(api, access);
-        app.MapEvents(api, access);
-        app.MapExplain(api);
-        app.MapRaft(api, access);
-        app.MapRemoval(api, access);
-        app.MapOpenApi();
-        app.MapConsole(api, trend);
     }
 
     private static WebApplication Build(

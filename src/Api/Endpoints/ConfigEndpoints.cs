@@ -1,7 +1,5 @@
 using System.Globalization;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
@@ -21,23 +19,22 @@ internal static class ConfigEndpoints
 
     private const string NotInitialized = "The cluster is not initialized yet; it has no dynamic configuration.";
 
-    public static void MapConfig(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapGet("/config", (RequestDelegate)(context => Get(context, api)));
-        routes.MapUnsafe(access, "PATCH", "/config",
-            context => Change(context, api, static (json, version) => new PatchConfig(json, version)));
-        routes.MapUnsafe(access, "PUT", "/config",
-            context => Change(context, api, static (json, version) => new ReplaceConfig(json, version)));
-        // A POST, so that whoever leaves the last part of the path away changes nothing.
-        routes.MapUnsafe(access, "POST", "/config/check", context =>
-            Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true));
-        routes.MapConfidential(access, "/config/history",
-            context => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State)));
-        byte[] schema = SchemaDocument.Build();
-        routes.MapGet("/config/schema", (RequestDelegate)(context => Reply.Json(context, 200, schema)));
-    }
+    private static readonly byte[] SchemaBytes = SchemaDocument.Build();
 
-    private static Task Get(HttpContext context, ApiContext api)
+    public static Task Patch(HttpContext context, ApiContext api) =>
+        Change(context, api, static (json, version) => new PatchConfig(json, version));
+
+    public static Task Replace(HttpContext context, ApiContext api) =>
+        Change(context, api, static (json, version) => new ReplaceConfig(json, version));
+
+    public static Task Check(HttpContext context, ApiContext api) =>
+        Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true);
+
+    public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State));
+
+    public static Task Schema(HttpContext context, ApiContext api) => Reply.Json(context, 200, SchemaBytes);
+
+    public static Task Get(HttpContext context, ApiContext api)
     {
         StatusView view = api.View;
         if (view.State.SystemIdentifier == 0) return Reply.Text(context, 502, NotInitialized);

@@ -1,11 +1,8 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Events;
@@ -22,13 +19,10 @@ internal static class EventsEndpoints
 {
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(15);
 
-    public static void MapEvents(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
+    public static async Task List(HttpContext context, ApiContext api)
     {
-        RequestDelegate audit = access.ForOperators(context => List(context, api, true));
-        routes.MapGet("/events",
-            (RequestDelegate)(async context =>
-                await (context.Request.Query["audit"] == "1" ? audit(context) : List(context, api, await access.IsProvenAsync(context)))));
-        routes.MapGet("/events/stream", (RequestDelegate)(async context => await Stream(context, api, await access.IsProvenAsync(context))));
+        if (context.Request.Query["audit"] == "1") await api.Access.ForOperators(proven => List(proven, api, true))(context);
+        else await List(context, api, await api.Access.IsProvenAsync(context));
     }
 
     private static Task List(HttpContext context, ApiContext api, bool withRequesters)
@@ -46,8 +40,9 @@ internal static class EventsEndpoints
             .Select(record => JsonSerializer.SerializeToElement(withRequesters ? record : record with { By = null }, StateJson.Told.EventRecord))],
         state.EventCount);
 
-    private static async Task Stream(HttpContext context, ApiContext api, bool withRequesters)
+    public static async Task Stream(HttpContext context, ApiContext api)
     {
+        bool withRequesters = await api.Access.IsProvenAsync(context);
         long last = api.View.State.EventCount;
         string? resume = context.Request.Headers["Last-Event-ID"];
         bool wellFormed = resume is null

@@ -1,12 +1,9 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
@@ -23,15 +20,11 @@ internal static class FailsafeEndpoints
 {
     private const string Disabled = "failsafe_mode is not enabled";
 
-    public static void MapFailsafe(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapGet("/failsafe", (RequestDelegate)(context => api.View.State.Settings.FailsafeMode
-            ? Reply.Json(context, StateDocument.Failsafe(api.View.State))
-            : Reply.Text(context, 502, Disabled)));
-        routes.MapPromise(access, "POST", "/failsafe", context => Answer(context, api));
-    }
+    public static Task Topology(HttpContext context, ApiContext api) => api.View.State.Settings.FailsafeMode
+        ? Reply.Json(context, StateDocument.Failsafe(api.View.State))
+        : Reply.Text(context, 502, Disabled);
 
-    private static async Task Answer(HttpContext context, ApiContext api)
+    public static async Task Answer(HttpContext context, ApiContext api)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
         FailsafeQuestion? question = null;

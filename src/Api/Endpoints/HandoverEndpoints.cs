@@ -1,8 +1,6 @@
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Handover;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
@@ -13,14 +11,7 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary>Switchover and failover. The answer comes with the log entry that says the new leader is promoted: nothing polls.</summary>
 internal static class HandoverEndpoints
 {
-    public static void MapHandover(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapUnsafe(access, "POST", "/switchover", context => Move(context, api, isFailover: false));
-        routes.MapUnsafe(access, "POST", "/failover", context => Move(context, api, isFailover: true));
-        routes.MapUnsafe(access, "DELETE", "/switchover", context => Cancel(context, api));
-    }
-
-    private static async Task Move(HttpContext context, ApiContext api, bool isFailover)
+    public static async Task Move(HttpContext context, ApiContext api, bool isFailover)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
         string? refusal = json.Refusal;
@@ -71,7 +62,7 @@ internal static class HandoverEndpoints
         _ => (503, outcome.Reason),
     };
 
-    private static async Task Cancel(HttpContext context, ApiContext api)
+    public static async Task Cancel(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
         if (state.Handover is not { ScheduledAtUnixMs: not null } request)

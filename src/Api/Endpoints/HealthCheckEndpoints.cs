@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
@@ -10,23 +11,21 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary>Health checks: GET answers with the status document, HEAD and OPTIONS with the status line only.</summary>
 internal static class HealthCheckEndpoints
 {
-    private static readonly string[] SafeMethods = ["GET", "HEAD", "OPTIONS"];
+    public static readonly ImmutableArray<string> Methods = ["GET", "HEAD", "OPTIONS"];
 
-    public static void MapHealthChecks(this IEndpointRouteBuilder routes, ApiContext api)
-    {
-        foreach ((string path, HealthCheck check) in HealthPaths.All)
-            routes.MapMethods(path, SafeMethods, (RequestDelegate)(context => Answer(context, api, check)));
-        // Endpoints of their own answer GET; what remains of the safe methods is a check like any unknown path.
-        routes.MapMethods("/{**path}", SafeMethods, (RequestDelegate)(context => Answer(context, api, HealthPaths.OfAnyPath(context.Request.Path.Value ?? ""))))
+    /// <summary>As in Patroni, a path without a route of its own is a health check that is chosen by keyword.</summary>
+    public static void MapOtherPaths(this IEndpointRouteBuilder routes, ApiContext api) =>
+        routes.MapMethods("/{**path}", Methods, (RequestDelegate)(context => Answer(context, api, HealthPaths.OfAnyPath(context.Request.Path.Value ?? ""))))
             .WithOrder(int.MaxValue);
-    }
 
-    private static Task Answer(HttpContext context, ApiContext api, HealthCheck check)
+    public static bool HasDocument(HealthCheck check) => check is not (HealthCheck.Liveness or HealthCheck.Readiness);
+
+    public static Task Answer(HttpContext context, ApiContext api, HealthCheck check)
     {
         StatusView view = api.View;
         HealthQuery query = HealthQuery.Parse(context.Request.QueryString.Value);
         int status = HealthRules.Passes(check, view, api.Node.NowMs, query) ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        bool withDocument = HttpMethods.IsGet(context.Request.Method) && check is not (HealthCheck.Liveness or HealthCheck.Readiness);
+        bool withDocument = HttpMethods.IsGet(context.Request.Method) && HasDocument(check);
         return withDocument ? Reply.Json(context, status, view.Status) : Reply.Status(context, status);
     }
 }

@@ -1,8 +1,6 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
@@ -18,17 +16,9 @@ internal static class ModeEndpoints
     /// <summary>As long as a clean stop with its checkpoint usually takes; it goes on when nobody waits any more.</summary>
     private const int StopSeconds = 60;
 
-    public static void MapModes(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapUnsafe(access, "POST", "/maintenance/{member}", context => Set(context, api, NodeMode.Maintenance));
-        routes.MapUnsafe(access, "DELETE", "/maintenance/{member}", context => End(context, api, NodeMode.Maintenance));
-        routes.MapUnsafe(access, "POST", "/fence/{member}", context => Set(context, api, NodeMode.Fence));
-        routes.MapUnsafe(access, "DELETE", "/fence/{member}", context => End(context, api, NodeMode.Fence));
-    }
-
     private static NodeName MemberOf(HttpContext context) => new((string)context.Request.RouteValues["member"]!);
 
-    private static async Task Set(HttpContext context, ApiContext api, NodeMode mode)
+    public static async Task Set(HttpContext context, ApiContext api, NodeMode mode)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: true);
         long? seconds = null;
@@ -68,7 +58,7 @@ internal static class ModeEndpoints
             && known.Report.State is not (PostgresState.Running or PostgresState.Starting or PostgresState.Restarting or PostgresState.Stopping
                 or PostgresState.BootstrapStarting));
 
-    private static async Task End(HttpContext context, ApiContext api, NodeMode mode)
+    public static async Task End(HttpContext context, ApiContext api, NodeMode mode)
     {
         NodeName member = MemberOf(context);
         (Outcome outcome, _) = await api.ProposeAsync(context, new EndNodeMode(member, mode, 0, false));

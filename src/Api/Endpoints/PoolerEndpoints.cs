@@ -1,6 +1,4 @@
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
@@ -11,10 +9,10 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary><c>GET /poolers</c> (ours): whether this node can log in to its poolers at this moment.</summary>
 internal static class PoolerEndpoints
 {
-    public static void MapPoolers(this IEndpointRouteBuilder routes, ApiContext api) => routes.MapGet("/poolers", (RequestDelegate)(async context =>
+    public static async Task Check(HttpContext context, ApiContext api)
     {
         PoolerCheck[] poolers = api.Node is IPoolerCheck node ? await node.CheckPoolersAsync(context.RequestAborted) : [];
         await Reply.Json(context, new PoolersResponse([.. poolers.Select(static pooler =>
             new PoolerInfo(pooler.Name, pooler.State.ToString().ToLowerInvariant(), Omitted.IfEmpty(pooler.Reason)))]));
-    }));
+    }
 }

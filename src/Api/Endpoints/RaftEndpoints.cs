@@ -1,10 +1,8 @@
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;
@@ -19,37 +17,25 @@ internal static class RaftEndpoints
     /// <summary>Names the API of the Raft leader when this node is not it and the request needs it.</summary>
     internal const string LeaderHeader = GroupJoiner.LeaderHeader;
 
-    public static void MapRaft(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapNode(access, "GET", "/raft/identity", context => Identity(context, api));
-        routes.MapNode(access, "POST", GroupJoiner.RequestPath, context => Join(context, api, isNonVoter: false));
-        routes.MapNode(access, "POST", GroupJoiner.NonVoterPath, context => Join(context, api, isNonVoter: true));
-        routes.MapRaftGroup(access, "GET", "/raft/members", context => Members(context, api));
-        routes.MapRaftGroup(access, "POST", "/raft/members", context => Add(context, api));
-        routes.MapRaftGroup(access, "DELETE", "/raft/members/{**member}", context => Remove(context, api));
-        routes.MapRaftGroup(access, "POST", "/raft/transfer", context => Transfer(context, api));
-        routes.MapRaftGroup(access, "POST", "/raft/expire", context => Expire(context, api));
-    }
-
-    private static Task Identity(HttpContext context, ApiContext api)
+    public static Task Identity(HttpContext context, ApiContext api)
     {
         RaftIdentity own = api.Node.RaftIdentity;
         return Reply.Json(context, new RaftIdentityResponse(own.ClusterId, own.Generation, own.Address, own.Name, own.Scope));
     }
 
-    private static Task Members(HttpContext context, ApiContext api) => Reply.Json(context, new RaftMembersResponse(
+    public static Task Members(HttpContext context, ApiContext api) => Reply.Json(context, new RaftMembersResponse(
         api.Node.RaftIdentity.ClusterId, [.. api.Node.RaftMembers.Select(Info)], Omitted.IfEmpty(api.Node.RaftNonVoters.Select(Info))));
 
     private static RaftMemberInfo Info(RaftMemberView member) =>
         new(member.Name, member.Address, member.IsLeader ? "leader" : "follower", member.ApiUrl, member.HasData, member.LastSeenMs);
 
-    private static async Task Add(HttpContext context, ApiContext api)
+    public static async Task Add(HttpContext context, ApiContext api)
     {
         if (await RequestFields.ReadAsync<AddVoterRequest>(context) is not { } request) return;
         await Done(context, api, await api.Node.AddRaftMemberAsync(request.Address, context.RequestAborted));
     }
 
-    private static async Task Remove(HttpContext context, ApiContext api)
+    public static async Task Remove(HttpContext context, ApiContext api)
     {
         if (await RequestFields.ReadAsync<RemoveVoterRequest>(context) is not { } request) return;
         string member = context.Request.RouteValues["member"] as string ?? "";
@@ -57,7 +43,7 @@ internal static class RaftEndpoints
     }
 
     /// <summary>A node asks to be added: 200 when it was added, 412 when something must change first, 503 when it may ask again.</summary>
-    private static async Task Join(HttpContext context, ApiContext api, bool isNonVoter)
+    public static async Task Join(HttpContext context, ApiContext api, bool isNonVoter)
     {
         if (await RequestFields.ReadAsync<JoinRequest>(context) is not { } request) return;
         if (!RaftAddress.TryParse(request.Address, out _))
@@ -75,14 +61,14 @@ internal static class RaftEndpoints
         else await Reply.Text(context, admission.Verdict == AdmissionVerdict.Wait ? 503 : 412, admission.Reason);
     }
 
-    private static async Task Transfer(HttpContext context, ApiContext api)
+    public static async Task Transfer(HttpContext context, ApiContext api)
     {
         if (await RequestFields.ReadAsync<TransferRequest>(context) is not { } request) return;
         await Done(context, api, await api.Node.TransferRaftLeadershipAsync(request.To, context.RequestAborted));
     }
 
     /// <summary>The lease without end of a leader that cannot be asked is taken from it: the operator says that its PostgreSQL is stopped.</summary>
-    private static async Task Expire(HttpContext context, ApiContext api)
+    public static async Task Expire(HttpContext context, ApiContext api)
     {
         if (await RequestFields.ReadAsync<ExpireRequest>(context) is not { Leader: var leader }) return;
         ClusterState state = await api.ReadAsync(context.RequestAborted);

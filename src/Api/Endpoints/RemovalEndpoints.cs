@@ -1,7 +1,5 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
@@ -11,10 +9,7 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary><c>DELETE /cluster</c> (ours): the group forgets the cluster. The body names it, so that nobody removes the wrong one.</summary>
 internal static class RemovalEndpoints
 {
-    public static void MapRemoval(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access) =>
-        routes.MapUnsafe(access, "DELETE", "/cluster", context => Remove(context, api));
-
-    private static async Task Remove(HttpContext context, ApiContext api)
+    public static async Task Remove(HttpContext context, ApiContext api)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
         string scope = api.View.Snapshot.Scope;

@@ -1,9 +1,6 @@
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Endpoints;
@@ -11,13 +8,9 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary><c>GET /slots</c> and <c>DELETE /slots/NAME</c> (ours): the replication slots of this node.</summary>
 internal static class SlotEndpoints
 {
-    public static void MapSlots(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapGet("/slots", (RequestDelegate)(context => Reply.Json(context, SlotsDocument.Build(api.View.Snapshot))));
-        routes.MapUnsafe(access, "DELETE", "/slots/{slot}", context => Drop(context, api));
-    }
+    public static Task List(HttpContext context, ApiContext api) => Reply.Json(context, SlotsDocument.Build(api.View.Snapshot));
 
-    private static async Task Drop(HttpContext context, ApiContext api)
+    public static async Task Drop(HttpContext context, ApiContext api)
     {
         string name = (string)context.Request.RouteValues["slot"]!;
         NodeSnapshot snapshot = api.View.Snapshot;

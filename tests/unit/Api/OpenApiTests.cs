@@ -1,12 +1,17 @@
 using System.Text.Json;
 using Microsoft.OpenApi;
 using Microsoft.OpenApi.Reader;
+using Patroni.Raft.UnitTests.Api.OpenApi;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;
 
 public sealed class OpenApiTests
 {
+    [Fact]
+    public void The_embedded_description_is_up_to_date() =>
+        RepositoryFiles.MustBe("src/Api/OpenApi/openapi.json", OpenApiGenerator.Text(OpenApiGenerator.Document()) + "\n");
+
     [Fact]
     public async Task The_description_is_valid_OpenAPI()
     {
@@ -27,7 +32,7 @@ public sealed class OpenApiTests
         IEnumerable<string> described = document.RootElement.GetProperty("paths").EnumerateObject()
             .SelectMany(static path => path.Value.EnumerateObject().Select(method => $"{method.Name.ToUpperInvariant()} {path.Name}"));
         IEnumerable<string> mapped = api.Host.Routes.Where(static route => route.Path != "/{**path}")
-            .SelectMany(static route => route.Methods.Select(method => $"{method} {route.Path.Replace("{**member}", "{member}")}"));
+            .SelectMany(static route => route.Methods.Select(method => $"{method} {route.Path.Replace("{**", "{")}"));
         Assert.Equal(mapped.Order(StringComparer.Ordinal), described.Order(StringComparer.Ordinal));
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.UnitTests.Api.OpenApi;
 using static Patroni.Raft.UnitTests.Manual.GeneratedMarkdown;
 
 namespace Patroni.Raft.UnitTests.Manual;
@@ -6,7 +7,7 @@ namespace Patroni.Raft.UnitTests.Manual;
 /// <summary>The endpoint reference of docs/rest-api.md, from the OpenAPI description.</summary>
 internal static class EndpointReference
 {
-    private static readonly JsonObject Paths = JsonNode.Parse(Read("src/Api/OpenApi/openapi.json"))!["paths"]!.AsObject();
+    private static readonly JsonObject Paths = OpenApiGenerator.Document()["paths"]!.AsObject();
 
     /// <summary>The page describes these in a table of its own.</summary>
     public static IEnumerable<string> HealthChecks =>
