@@ -120,7 +120,7 @@ internal static class ClusterDocument
             ReplayLag: LagOf(report.ReplayLsn), ReplayLsn: TextOf(report.ReplayLsn),
             Lag: LagOf(report.ReachedLsn), Lsn: TextOf(report.ReachedLsn),
             Raft: !hasDetails ? null : new(
-                Voter: Omitted.IfTrue(isNonVoter),
+                Voter: Omitted.IfTrue(!isNonVoter),
                 AbsentSince: absentSince is { } since ? PythonTime.IsoFormat(since) : null,
                 Job: Omitted.IfEmpty(report.ActionProgress),
                 Note: Omitted.IfEmpty(report.Note),

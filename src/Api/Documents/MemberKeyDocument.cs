@@ -25,7 +25,7 @@ internal static class MemberKeyDocument
             Version: StatusDocument.PatroniLevel,
             ProxyUrl: member.ProxyUrl,
             // A rewind that looks at the new primary before its first checkpoint would see the old timeline.
-            CheckpointAfterPromote: Omitted.IfTrue(state.Leadership is Led { Checkpointed: false } led && led.Lease.Holder == member.Name),
+            CheckpointAfterPromote: Omitted.IfTrue(state.Leadership is not Led { Checkpointed: false } led || led.Lease.Holder != member.Name),
             Tags: NodeTags.Own(report),
             Site: MemberTags.Of(report).Site,
             PendingRestart: Omitted.IfFalse(report.PendingRestartJson.Length > 0),

@@ -31,7 +31,7 @@ internal static class StateDocument
         FeatureLevel: state.FeatureLevel,
         Revision: state.AppliedIndex,
         Peers: state.Peers.Values.ToDictionary(static peer => peer.Name.Value, static peer => new PeerInfo(
-            peer.RaftAddress, peer.ApiUrl, peer.Kind == PeerKind.Witness ? "witness" : "data", Omitted.IfTrue(peer.IsNonVoter))),
+            peer.RaftAddress, peer.ApiUrl, peer.Kind == PeerKind.Witness ? "witness" : "data", Omitted.IfTrue(!peer.IsNonVoter))),
         StandbyCluster: state.Settings.Remote is { } remote
             ? new(remote.Host, remote.SlotName, site?.Receiver, site?.LagBytes is null ? null : site.Timeline.Value, site?.LagBytes)
             : null);

@@ -84,7 +84,7 @@ internal static class StatusDocument
         Epoch: snapshot.State.Lease?.Epoch.ToString(),
         Timings: Timings(snapshot.State.Settings),
         Witness: Omitted.IfFalse(snapshot.IsWitness),
-        Voter: Omitted.IfTrue(snapshot.Raft.IsNonVoter),
+        Voter: Omitted.IfTrue(!snapshot.Raft.IsNonVoter),
         Removed: Omitted.IfFalse(snapshot.IsRemoved),
         Upstream: snapshot.Upstream?.Value,
         Rule: snapshot.Rule?.Id ?? "",
