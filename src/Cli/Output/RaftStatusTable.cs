@@ -22,7 +22,8 @@ public static class RaftStatusTable
         var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
         var commit = leader?.Status?.CommitIndex ?? survey.Voters.Max(v => v.Status?.CommitIndex);
         var contacts = (members?.Members ?? []).Concat(members?.NonVoters ?? []).ToLookup(m => m.Address, m => m.LastSeenMs);
-        List<Row> nodes = [.. survey.Voters.Concat(survey.NonVoters).Select(v => new Row(
+        var nonVoters = survey.NonVoters.Select(static node => node with { IsNonVoter = true });
+        List<Row> nodes = [.. survey.Voters.Concat(nonVoters).Select(v => new Row(
             v, v.Status is null || commit is null ? null : Math.Max(0, commit.Value - v.AppliedIndex), contacts[v.Address].FirstOrDefault()))];
         var document = Document(survey, members?.ClusterId, leader, commit, nodes);
         if (format is "json")
