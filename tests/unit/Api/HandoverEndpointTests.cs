@@ -194,7 +194,7 @@ public sealed class HandoverEndpointTests
     public async Task Only_an_undecided_switchover_has_the_code_for_an_unknown_result(bool isDropped, string? code)
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
-        api.Node.TimesOutAtOnce = true;
+        api.Node.TimesOutAtOnce = !isDropped;
         api.Node.Reaction = command =>
         {
             if (isDropped && command is RequestHandover) api.Node.Do(new ClearHandover(0, "node1 fell behind"));
