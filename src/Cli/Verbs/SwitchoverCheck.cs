@@ -36,7 +36,8 @@ internal static class SwitchoverCheck
         return refusals.Count == 0 ? 0 : 1;
     }
 
-    private static (List<(string Name, long Behind)> Fit, List<string> Unfit) Candidates(ClusterView view, ExplainResponse told, string? candidate, string? site)
+    private static (List<(string Name, long Behind)> Fit, List<string> Unfit) Candidates(
+        ClusterView view, ExplainResponse told, string? candidate, string? site)
     {
         List<(string, long)> fit = [];
         List<string> unfit = [];
