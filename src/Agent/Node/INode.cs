@@ -99,7 +99,11 @@ public interface INode
 /// <summary>The result of a local operation.</summary>
 /// <param name="Succeeded">Whether it was done (or accepted).</param>
 /// <param name="Message">One sentence for the operator.</param>
-public sealed record OperationResult(bool Succeeded, string Message);
+public sealed record OperationResult(bool Succeeded, string Message)
+{
+    /// <summary>The request was refused because another action is in progress.</summary>
+    public bool IsBusy { get; init; }
+}
 
 /// <summary>A voter of the Raft group.</summary>
 /// <param name="Name">Its name, or empty when it has not registered.</param>

@@ -135,7 +135,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ClusterState state = Voter.Cluster.Current.State;
         if (state.Leader == Voter.Self) return new(false, "I am the leader, can not reinitialize");
         if (state.Leadership is not Led) return new(false, "Cluster has no leader, can not reinitialize");
-        if (!force && parts.Requests.IsCloning) return new(false, "reinitialize already in progress");
+        if (!force && parts.Requests.IsCloning) return InProgress(ActionKind.RemoveData);
         if (parts.Actions.Running is { } action)
         {
             if (!force && action.Kind != ActionKind.Follow) return InProgress(action.Kind);
@@ -200,7 +200,8 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ActionKind.StartPrimary or ActionKind.StartStandby => "start already in progress",
         ActionKind.RemoveData => "reinitialize already in progress",
         _ => $"{kind.ToString().ToLowerInvariant()} already in progress",
-    });
+    })
+    { IsBusy = true };
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Problem}")]
     private static partial void LogOpen(ILogger logger, string problem);

@@ -1,7 +1,5 @@
 using System.Globalization;
-using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
@@ -13,33 +11,24 @@ using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;
 
-/// <summary><c>/operations</c> (ours): start, follow and cancel the cluster's operations, on any node.</summary>
+/// <summary><c>/operations</c>: start, follow and cancel the cluster's operations, on any node.</summary>
 internal static class ClusterOperationEndpoints
 {
-    public static void MapClusterOperations(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapGet("/operations", (RequestDelegate)(context => List(context, api)));
-        routes.MapGet("/operations/{id}", (RequestDelegate)(context => Show(context, api)));
-        routes.MapUnsafe(access, "POST", "/operations", context => Start(context, api));
-        routes.MapUnsafe(access, "DELETE", "/operations", context => Cancel(context, api));
-        routes.MapUnsafe(access, "DELETE", "/operations/{id}", context => Cancel(context, api));
-    }
-
     /// <summary>Responds from this node's state, also without a quorum.</summary>
-    private static Task List(HttpContext context, ApiContext api)
+    public static Task List(HttpContext context, ApiContext api)
     {
         ClusterState state = api.View.State;
         return Reply.Json(context, new OperationsResponse(state.FeatureLevel >= Operation.Level, [.. (state.Operations ?? []).Select(one => Info(api, one, state))]));
     }
 
     /// <summary>Needs a quorum, so that a client that waits is not held by a node that is cut off.</summary>
-    private static async Task Show(HttpContext context, ApiContext api)
+    public static async Task Show(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
         await (Find(context, state) is { } operation ? Reply.Json(context, Info(api, operation, state)) : NotFound(context));
     }
 
-    private static async Task Start(HttpContext context, ApiContext api)
+    public static async Task Start(HttpContext context, ApiContext api)
     {
         JsonBody body = await RequestBody.ReadObjectAsync(context, optional: false);
         if (body.Refusal is not null || ApiJson.Read<OperationRequest>(body.Text) is not { } request)
@@ -60,7 +49,7 @@ internal static class ClusterOperationEndpoints
         await Reply.Json(context, started is null ? 200 : 202, ApiJson.ToBytes(new OperationPlanResponse(ready.Steps, ready.Warnings, started)));
     }
 
-    private static async Task Cancel(HttpContext context, ApiContext api)
+    public static async Task Cancel(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
         if (Find(context, state) is not { } operation)

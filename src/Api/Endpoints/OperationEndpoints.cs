@@ -1,8 +1,7 @@
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Operations;
 using Patroni.Raft.StateMachine.Commands;
@@ -14,15 +13,7 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary>Operations on the local node: restart, reload, reinitialize.</summary>
 internal static class OperationEndpoints
 {
-    public static void MapOperations(this IEndpointRouteBuilder routes, ApiContext api, AccessControl access)
-    {
-        routes.MapUnsafe(access, "POST", "/restart", context => Restart(context, api));
-        routes.MapUnsafe(access, "DELETE", "/restart", context => Unschedule(context, api));
-        routes.MapUnsafe(access, "POST", "/reload", context => Reload(context, api));
-        routes.MapUnsafe(access, "POST", "/reinitialize", context => Reinitialize(context, api));
-    }
-
-    private static async Task Restart(HttpContext context, ApiContext api)
+    public static async Task Restart(HttpContext context, ApiContext api)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: true);
         if (json.Refusal is { } refusal)
@@ -30,28 +21,28 @@ internal static class OperationEndpoints
             await Reply.Text(context, 400, refusal);
             return;
         }
-        (int status, string text) = RestartRules.Check(json.Root, api.View, api.Options.Clock.GetUtcNow()) switch
+        (int status, string text, string? code) = RestartRules.Check(json.Root, api.View, api.Options.Clock.GetUtcNow()) switch
         {
-            RestartPlan.Refused refused => (refused.Status, refused.Reason),
+            RestartPlan.Refused refused => (refused.Status, refused.Reason, refused.Code),
             RestartPlan.Later later => await Schedule(context, api, later.Command),
-            RestartPlan.Now now => Of(await api.Node.RestartAsync(now.Timeout, now.TakesRestored, context.RequestAborted), 200),
+            RestartPlan.Now now => Of(await api.Node.RestartAsync(now.Timeout, now.TakesRestored, context.RequestAborted)),
             _ => throw new InvalidOperationException("A plan of an unknown kind."),
         };
-        await Reply.Text(context, status, text);
+        await Reply.Text(context, status, text, code);
     }
 
-    private static async Task<(int Status, string Text)> Schedule(HttpContext context, ApiContext api, ScheduleRestart command)
+    private static async Task<(int Status, string Text, string? Code)> Schedule(HttpContext context, ApiContext api, ScheduleRestart command)
     {
         (Outcome outcome, _) = await api.ProposeAsync(context, command);
         return outcome.Code switch
         {
-            OutcomeCode.Accepted => (202, "Restart scheduled"),
-            OutcomeCode.RequestConflict => (409, "Another restart is already scheduled"),
-            _ => (503, outcome.Reason),
+            OutcomeCode.Accepted => (202, "Restart scheduled", null),
+            OutcomeCode.RequestConflict => (409, "Another restart is already scheduled", null),
+            _ => (503, outcome.Reason, null),
         };
     }
 
-    private static async Task Unschedule(HttpContext context, ApiContext api)
+    public static async Task Unschedule(HttpContext context, ApiContext api)
     {
         NodeName self = api.View.Snapshot.Self;
         ClusterState state = await api.ReadAsync(context.RequestAborted);
@@ -60,7 +51,7 @@ internal static class OperationEndpoints
         await (dropped ? Reply.Text(context, 200, "scheduled restart deleted") : Reply.Text(context, 404, "no restarts are scheduled"));
     }
 
-    private static Task Reload(HttpContext context, ApiContext api)
+    public static Task Reload(HttpContext context, ApiContext api)
     {
         using IDisposable? reloading = api.Reloading?.Invoke();
         OperationResult result = api.Node.Reload();
@@ -68,7 +59,7 @@ internal static class OperationEndpoints
         return api.ReloadSection() is { } problem ? Reply.Text(context, 503, problem) : Reply.Text(context, 202, "reload scheduled");
     }
 
-    private static async Task Reinitialize(HttpContext context, ApiContext api)
+    public static async Task Reinitialize(HttpContext context, ApiContext api)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: true);
         string? refusal = json.Refusal;
@@ -81,16 +72,17 @@ internal static class OperationEndpoints
             return;
         }
         StatusView view = api.View;
-        (int status, string text) = view.State.Leader switch
+        (int status, string text, string? code) = view.State.Leader switch
         {
-            null => (503, "Cluster has no leader, can not reinitialize"),
-            { } leader when leader == view.Snapshot.Self => (503, "I am the leader, can not reinitialize"),
+            null => (503, "Cluster has no leader, can not reinitialize", null),
+            { } leader when leader == view.Snapshot.Self => (503, "I am the leader, can not reinitialize", null),
             _ => await ReinitRequest.RunAsync(context, api, force, fromLeader) is { Succeeded: false } failed
-                ? (503, failed.Message)
-                : (200, "reinitialize started"),
+                ? Of(failed)
+                : (200, "reinitialize started", null),
         };
-        await Reply.Text(context, status, text);
+        await Reply.Text(context, status, text, code);
     }
 
-    private static (int Status, string Text) Of(OperationResult result, int success) => (result.Succeeded ? success : 503, result.Message);
+    private static (int Status, string Text, string? Code) Of(OperationResult result) =>
+        (result.Succeeded ? 200 : 503, result.Message, result.IsBusy ? ReplyCodes.Busy : null);
 }

@@ -18,6 +18,13 @@ internal static class Reply
     public static Task Text(HttpContext context, int status, string sentence) =>
         Bytes(context, status, "text/plain; charset=utf-8", Encoding.UTF8.GetBytes(sentence));
 
+    /// <summary>A text with one of <see cref="ReplyCodes"/>, if the result has a code.</summary>
+    public static Task Text(HttpContext context, int status, string sentence, string? code)
+    {
+        if (code is not null) context.Response.Headers[ReplyCodes.Header] = code;
+        return Text(context, status, sentence);
+    }
+
     /// <summary>The status line only.</summary>
     public static Task Status(HttpContext context, int status)
     {

@@ -28,7 +28,8 @@ internal static class ReinitRequest
         {
             string parameters = JsonSerializer.Serialize(new(node.Self.Value, fromLeader, force), OperationParameters.Default.ReinitParameters);
             (OperationPlan plan, _, long index) = await OperationStarter.StartAsync(context, api, ReinitParameters.Kind, parameters, isCheck: false);
-            if (plan is OperationPlan.Refused { Code: OutcomeCode.NotReady } refused) return new(false, refused.Reason);
+            if (plan is OperationPlan.Refused { Code: OutcomeCode.NotReady or OutcomeCode.IllegalTransition } refused)
+                return new(false, refused.Reason) { IsBusy = refused.Code == OutcomeCode.IllegalTransition };
             if (plan is OperationPlan.Ready) return await AnswerAsync(api, node.Self, index, context.RequestAborted);
         }
         return await api.Node.ReinitializeAsync(force, fromLeader, context.RequestAborted);

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Http;
@@ -15,7 +16,7 @@ internal abstract record RestartPlan
     private RestartPlan() { }
 
     /// <summary>Refused; nothing changed.</summary>
-    public sealed record Refused(int Status, string Reason) : RestartPlan;
+    public sealed record Refused(int Status, string Reason, string? Code = null) : RestartPlan;
 
     /// <summary>To be done at once.</summary>
     /// <param name="Timeout">How long PostgreSQL may take; null for the configured time.</param>
@@ -79,7 +80,9 @@ internal static class RestartRules
                 (long?)timeout?.TotalMilliseconds, PythonTime.UnixMicroseconds(view.Snapshot.Postgres?.PostmasterStartTime)));
         }
         MemberReport report = view.Snapshot.Report with { ServerVersion = view.Snapshot.ServerVersion };
-        return conditions.WhyNot(report) is null ? new RestartPlan.Now(timeout, takesRestored) : Refuse(503, "restart conditions are not satisfied");
+        return conditions.WhyNot(report) is null
+            ? new RestartPlan.Now(timeout, takesRestored)
+            : new RestartPlan.Refused(503, "restart conditions are not satisfied", ReplyCodes.RestartNotNeeded);
     }
 
     private static PostgresRole? RoleOf(JsonElement value) => (value.ValueKind == JsonValueKind.String ? value.GetString() : null) switch

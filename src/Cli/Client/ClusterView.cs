@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
@@ -35,8 +34,7 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     public static ImmutableArray<MemberProblem> Problems(ClusterMember member) => Problems(member.Raft?.Problems, member.Raft?.Note);
 
     /// <summary>The problems in the tree of a status document.</summary>
-    public static ImmutableArray<MemberProblem> Problems(SettingMap status) =>
-        ApiJson.Read<StatusResponse>(SettingJson.Write(status))?.Raft is { } raft ? Problems(raft.Problems, raft.Note) : [];
+    public static ImmutableArray<MemberProblem> Problems(StatusResponse status) => Problems(status.Raft?.Problems, status.Raft?.Note);
 
     private static ImmutableArray<MemberProblem> Problems(IReadOnlyList<ProblemInfo>? problems, string? note) =>
         problems is not null ? [.. problems.Select(static problem => new MemberProblem(problem.Code, problem.Message))]

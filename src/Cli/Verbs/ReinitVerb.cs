@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Operations;
@@ -76,7 +77,7 @@ internal static class ReinitVerb
             var body = SettingMap.Empty.With("force", Flag(force)).With("from_leader", Flag(fromLeader));
             var answer = await cluster.Api.ChangeOnlyAsync(MemberSelection.Api(view, member), HttpMethod.Post, "/reinitialize", body, cancellation);
             if (MemberSelection.Report(answer, member, "reinitialize", terminal)) return Outcome.Started;
-            if (force || !answer.Body.EndsWith(" already in progress", StringComparison.Ordinal)) return Outcome.Refused;
+            if (force || answer.Code != ReplyCodes.Busy) return Outcome.Refused;
             if (!terminal.Confirm("Do you want to cancel it and reinitialize anyway?")) return Outcome.LeftAlone;
             force = true;
         }

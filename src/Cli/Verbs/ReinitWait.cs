@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
@@ -143,7 +144,7 @@ internal sealed partial class ReinitWait
 
     private async Task LookAsync(Copy copy, CancellationToken cancellation)
     {
-        if ((await api.TryGetAsync(copy.Api, "/patroni", cancellation))?.Json is not SettingMap status)
+        if (await api.TryReadAsync<StatusResponse>(copy.Api, "/patroni", cancellation) is not { } status)
         {
             copy.Doing = "no response";
             return;
@@ -154,14 +155,14 @@ internal sealed partial class ReinitWait
             throw new CliException($"{copy.Member}: {failed.Message}");
         }
 
-        var state = SettingReader.Text(status["state"]) ?? "";
-        var job = SettingReader.Text(status.Section("raft")["job"]);
+        var state = status.State;
+        var job = status.Raft?.Job;
         copy.Percent = job is not null && PercentDone().Match(job) is { Success: true } match
             ? double.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture)
             : null;
         copy.Doing = job is null ? state : PercentDone().Replace(job, "");
         // What is wrong with a PostgreSQL that runs does not keep it from new data.
-        copy.Trouble = state == "running" ? "" : SettingReader.Text(status.Section("raft")["note"]) ?? "";
+        copy.Trouble = state == "running" ? "" : status.Raft?.Note ?? "";
         var isNew = copy.Before.Incarnation is not { } before
             || ((await AskAsync(api, copy.Api, copy.Member, cancellation)).Incarnation is { } now && now != before);
         copy.IsDone = isNew && state == "running";

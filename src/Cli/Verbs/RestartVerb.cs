@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.RegularExpressions;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Operations;
@@ -158,7 +159,7 @@ internal static partial class RestartVerb
             409 => $"Failed: another restart is already scheduled on member {member}",
             _ => $"Failed: restart for member {member}, status code={answer.Status}, ({answer.Body})",
         });
-        return answer is { Status: 200 or 202 } or { Status: 503, Body: "restart conditions are not satisfied" };
+        return answer is { Status: 200 or 202 } or { Code: ReplyCodes.RestartNotNeeded };
     }
 
     [GeneratedRegex(@"^[0-9]+(\.[0-9]+)*$", RegexOptions.CultureInvariant)]

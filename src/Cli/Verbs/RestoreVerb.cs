@@ -45,8 +45,9 @@ internal static class RestoreVerb
             "Name of this node, if the configuration file describes several nodes", HelpName = "NAME"
         };
         var force = ClusterVerb.Force();
+        var check = OperationDisplay.Check();
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
-            { to, named, latest, timeline, before, accept, cancel, method, name, force };
+            { to, named, latest, timeline, before, accept, cancel, method, name, force, check };
         command.Validators.Add(result =>
         {
             int Given(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
@@ -61,6 +62,10 @@ internal static class RestoreVerb
             else if (Given(before) > Given(to, named, latest))
             {
                 result.AddError("--backup-before requires --to, --to-name or --latest.");
+            }
+            else if (Given(check) > Given(accept))
+            {
+                result.AddError("--check requires --accept.");
             }
         });
         root.Subcommands.Add(command);
@@ -83,7 +88,7 @@ internal static class RestoreVerb
             try
             {
                 await (target is not null ? restore.BeginAsync(target, parsed.GetValue(method), stop)
-                    : parsed.GetValue(accept) ? restore.AcceptAsync(stop)
+                    : parsed.GetValue(accept) ? restore.AcceptAsync(parsed.GetValue(check), stop)
                     : parsed.GetValue(cancel) ? restore.CancelAsync()
                     : restore.TellAsync(stop));
                 return 0;

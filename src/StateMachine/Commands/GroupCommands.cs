@@ -23,7 +23,7 @@ public sealed record RegisterPeer(Peer Peer) : Command
         if (Tag == CommandTag.RegisterPeerWithVote) w.Bool(Peer.IsNonVoter).Bool(SetsVote);
     }
 
-    internal static RegisterPeer Read(ref WireReader r) => new(new(r.Node(), r.Text(), r.Text(), r.Enum<PeerKind>()));
+    internal static RegisterPeer Read(ref WireReader r) => new(new Peer(r.Node(), r.Text(), r.Text(), r.Enum<PeerKind>()));
 
     internal static RegisterPeer ReadWithVote(ref WireReader r) => new(Read(ref r).Peer with { IsNonVoter = r.Bool() }) { SetsVote = r.Bool() };
 }

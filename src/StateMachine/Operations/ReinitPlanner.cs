@@ -40,7 +40,7 @@ internal sealed class ReinitPlanner() : OperationPlanner<ReinitParameters>(Opera
         ImmutableArray<MemberTask> others = state.Operation is { Kind: ReinitParameters.Kind } running ? running.Step.Tasks : [];
         if (!parameters.Force && (member.Report is { State: PostgresState.CreatingReplica, ActionProgress.Length: > 0 }
             || others.Any(task => task.Node == node && task.IsOpen)))
-            return NotReady("reinitialize already in progress");
+            return new OperationPlan.Refused(OutcomeCode.IllegalTransition, "reinitialize already in progress");
         var task = new MemberTask(node, parameters.FromLeader ? TaskKind.RecloneFromLeader : TaskKind.Reclone)
         { Incarnation = member.Report.Incarnation, Interrupts = parameters.Force };
         var step = new OperationStep(Remove, RemoveMs) { Node = node, Tasks = others.RemoveAll(other => other.Node == node).Add(task) };

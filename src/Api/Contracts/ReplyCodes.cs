@@ -1,0 +1,20 @@
+namespace Patroni.Raft.Api.Contracts;
+
+/// <summary>
+/// Codes for results that a client must tell apart although they share an HTTP status. The body stays Patroni's text,
+/// so the code is sent in a header. A released code never changes.
+/// </summary>
+public static class ReplyCodes
+{
+    /// <summary>The response header.</summary>
+    public const string Header = "Raft-Code";
+
+    /// <summary>A switchover or failover did not finish in time, and may still complete.</summary>
+    public const string HandoverUnknown = "handover.unknown";
+
+    /// <summary>The member does not meet the conditions of a restart request.</summary>
+    public const string RestartNotNeeded = "restart.not_needed";
+
+    /// <summary>The member is running another action.</summary>
+    public const string Busy = "action.in_progress";
+}
