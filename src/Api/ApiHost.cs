@@ -88,7 +88,6 @@ public sealed class ApiHost : IAsyncDisposable
         app.Use(new Origins(api, access).Middleware);
         app.Use(access.Signatures);
         foreach (ApiRoute route in RouteTable.All) route.Map(app, api);
-        app.MapOperations(api, access);
         app.MapOtherPaths(api);
         try
         {

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
