@@ -28,6 +28,7 @@ internal sealed class AnyValue(Random random)
     {
         if (Nullable.GetUnderlyingType(type) is { } inner) return random.Next(3) == 0 ? null : Of(inner);
         if (type == typeof(string)) return Texts[random.Next(Texts.Length)];
+        if (type == typeof(Command)) return random.Next(3) == 0 ? null : Of(random.Next(2) == 0 ? typeof(PatchConfig) : typeof(ClearHandover));
         if (type == typeof(bool)) return random.Next(2) == 0;
         if (type == typeof(int)) return (int)UInt64();
         if (type == typeof(uint)) return (uint)UInt64();
@@ -40,7 +41,7 @@ internal sealed class AnyValue(Random random)
         if (type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ImmutableArray<>)) return ArrayOf(type.GetGenericArguments()[0]);
         ConstructorInfo constructor = type.GetConstructors().OrderByDescending(static c => c.GetParameters().Length).First();
         object made = constructor.Invoke([.. constructor.GetParameters().Select(parameter => Optional(parameter) ? null : Of(parameter.ParameterType))]);
-        if (constructor.GetParameters().Length > 0) return made;
+        if (constructor.GetParameters().Length > 0 && made is not (OperationStep or MemberTask)) return made;
         foreach (PropertyInfo property in type.GetProperties().Where(static p => p.SetMethod is not null)) property.SetValue(made, Of(property.PropertyType));
         return made;
     }

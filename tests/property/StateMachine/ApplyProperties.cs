@@ -109,7 +109,7 @@ public sealed class ApplyProperties
         // A row that no command takes is one that somebody believes in.
         Transition[] rows = [.. ClusterLifecycle.Table.Rows, .. MemberLifecycle.Table.Rows, .. HandoverLifecycle.Table.Rows, .. RestartLifecycle.Table.Rows,
             .. ModeLifecycle.Table.Rows, .. SyncSetLifecycle.Table.Rows, .. ClientLifecycle.Table.Rows, .. PeerLifecycle.Table.Rows,
-            .. FailsafeLifecycle.Table.Rows, .. FollowingLifecycle.Table.Rows, .. InitializationLifecycle.Table.Rows];
+            .. FailsafeLifecycle.Table.Rows, .. FollowingLifecycle.Table.Rows, .. InitializationLifecycle.Table.Rows, .. OperationLifecycle.Table.Rows];
         Assert.Empty(rows.Except(taken));
         // And a command that changes something without a row changes a plain value, as the document says.
         Assert.Equal(CommandsOfPlainValues().Order(), withoutRow.Order());

@@ -156,7 +156,21 @@ public sealed class ScriptPlayer
 
     private Command Next() => State is { Handover: { Kind: HandoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
         ? new HoldClients(Holder, State.Handover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
-        : OfLeadership();
+        : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation() : OfLeadership();
+
+    private Command OfOperation()
+    {
+        long version = (State.Operation?.Version ?? 0) + (Rarely ? 1 : 0);
+        NodeName node = State.Operation?.Step.Node is { } worked && !Rarely ? worked : AnyNode;
+        var step = new OperationStep("step", 1000) { Node = node, Drains = Pick(2) == 0, Tasks = [new(node, (TaskKind)Pick(6))] };
+        return (State.Operation is null && !Rarely ? 0 : Pick(5)) switch
+        {
+            0 => new StartOperation("kind", "{}", step, Pick(2) * version, null),
+            1 => new AdvanceOperation(version, step, null),
+            2 => new EndOperation(version, (OperationStatus)Pick(4), "why", null),
+            _ => new ReportTask(Touch(node), State.Operation?.Step.Tasks[0].Index ?? 1, (TaskState)Pick(4), ""),
+        };
+    }
 
     private Command OfLeadership() => State.Lease is { } lease && State.Following is { } following && Pick(3) == 0 ? OfStandbyCluster(lease, following) : Any();
 

@@ -6,6 +6,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Routing;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Api.OpenApi;
 using Patroni.Raft.UnitTests.Releases;
 using Xunit;
@@ -19,7 +20,8 @@ public sealed class ResponseContractTests
     public async Task Every_response_matches_its_record_and_its_schema()
     {
         using var release = new Release("d1a476e");
-        var state = (await release.StatesAsync())[^1];
+        var step = new OperationStep("clone", 1000) { Node = new("node1"), Tasks = [new(new("node1"), TaskKind.Reclone)] };
+        var state = (await release.StatesAsync())[^1] with { Operations = [new(7, "reinit", """{"member": "node1"}""", 5, default, new("", "", "", ""), step)] };
         await using ApiFixture api = await ApiFixture.StartAsync();
         JsonObject description = OpenApiGenerator.Document();
         var routes = RouteTable.All.Where(static route => route.Methods is ["GET"] && route.Responses[0].Contract is not null)
@@ -31,7 +33,7 @@ public sealed class ResponseContractTests
             api.Node.Remote = NodeSituations.RemoteAnswerFor(snapshot);
             foreach ((string path, Type contract, JsonSchema schema) in routes)
             {
-                if (await api.SendAsync("GET", path) is not (200, var text)) continue;
+                if (await api.SendAsync("GET", path.Replace("{id}", "7")) is not (200, var text)) continue;
                 served.Add(path);
                 var type = ApiJsonContext.Default.Options.GetTypeInfo(contract);
                 JsonNode? sent = JsonNode.Parse(text), read = JsonSerializer.SerializeToNode(JsonSerializer.Deserialize(text, type), type);

@@ -15,12 +15,14 @@ public sealed class HelpTests
     private static readonly Dictionary<string, string[]> Ours = new()
     {
         ["show-config"] = ["--effective", "--name"],
-        ["demote-cluster"] = ["--timeout"],
+        ["demote-cluster"] = ["--timeout", "--check"],
         ["dsn"] = ["--all"],
         ["edit-config"] = ["--history", "--revert"],
         ["failover"] = ["--site"],
         ["list"] = ["--site"],
-        ["promote-cluster"] = ["--timeout", "--token"],
+        ["promote-cluster"] = ["--timeout", "--token", "--check"],
+        ["reinit"] = ["--check"],
+        ["restart"] = ["--rolling", "--drain", "--check"],
         ["switchover"] = ["--site", "--check"],
     };
 

@@ -31,6 +31,8 @@ public sealed class CommandTableTests
 
     private static readonly NodeName A = new("a"), B = new("b");
 
+    private static readonly OperationStep Step = new("step", 1000);
+
     private static readonly ClusterPhase[] Held = [ClusterPhase.Elected, ClusterPhase.Led];
 
     private static readonly ImmutableSortedDictionary<NodeName, string> Topology = ImmutableSortedDictionary<NodeName, string>.Empty.Add(A, "http://a");
@@ -127,6 +129,14 @@ public sealed class CommandTableTests
             FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(ReportDiscardedWal)] = new(_ => new ReportDiscardedWal(B, new(1, new(1), new(1), new(2), 0, 0, 0, "", "", "")), FeatureLevel, FeatureLevel,
             FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(StartOperation)] = new(_ => new StartOperation("kind", "{}", Step, 0, null),                       FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(AdvanceOperation)] = new(_ => new AdvanceOperation(1, Step, null),                                 RequestConflict,   RequestConflict,
+            RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(EndOperation)] = new(_ => new EndOperation(1, OperationStatus.Failed, "why", null),                RequestConflict,   RequestConflict,
+            RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(ReportTask)] = new(_ => new ReportTask(new(B, TestCluster.Report("b")), 1, TaskState.Done, ""),    StaleVersion,      StaleVersion,
+            StaleVersion,      StaleVersion,      StaleVersion),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };
@@ -173,6 +183,9 @@ public sealed class CommandTableTests
         (c => Pledge(c) with { LastSignIndex = c.Lease.LastSignIndex - 1 }, LeaseRenewed, Held),
         (c => new SetFailsafeTopology(Before(c), c.State.FailsafeVersion, Topology), StaleEpoch, Held),
         (c => new SetFailsafeTopology(Epoch(c), c.State.FailsafeVersion + 1, Topology), StaleVersion, [ClusterPhase.Led]),
+        (c => new StartOperation("kind", "{}", Step, Running(c) - 1, null), StaleVersion, Held),
+        (c => new AdvanceOperation(Running(c) - 1, Step, null), StaleVersion, Held),
+        (c => new EndOperation(Running(c) - 1, OperationStatus.Failed, "", null), StaleVersion, Held),
         (c => new RaiseGeneration(c.State.Generation, ""), StaleVersion, Enum.GetValues<ClusterPhase>()),
     ];
 
@@ -208,8 +221,9 @@ public sealed class CommandTableTests
             foreach (ClusterPhase phase in phases)
             {
                 TestCluster cluster = In(phase);
+                Command stale = make(cluster);
                 byte[] before = SnapshotCodec.Encode(Bare(cluster.State));
-                cluster.Refuse(code, make(cluster));
+                cluster.Refuse(code, stale);
                 Assert.Equal(before, SnapshotCodec.Encode(Bare(cluster.State)));
             }
         }
@@ -251,6 +265,13 @@ public sealed class CommandTableTests
             default:
                 return TestCluster.Led("a", "b", "c");
         }
+    }
+
+    /// <summary>Starts an operation, and returns its version.</summary>
+    private static long Running(TestCluster c)
+    {
+        c.Upgraded().Accept(new StartOperation("kind", "{}", Step, 0, null));
+        return c.State.Operation!.Version;
     }
 
     private static long Claim(TestCluster c) => c.State.Leadership is Initializing { Claim: var claim } ? claim.ClaimIndex : 0;

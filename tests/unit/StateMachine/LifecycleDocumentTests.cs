@@ -51,6 +51,7 @@ public sealed class LifecycleDocumentTests
         CheckReach(RestartLifecycle.Table.Rows, RestartState.None);
         CheckReach(ModeLifecycle.Table.Rows, ModeState.Off);
         CheckReach(ClientLifecycle.Table.Rows, ClientState.Served);
+        CheckReach(OperationLifecycle.Table.Rows, OperationState.Idle);
         CheckReach(PeerLifecycle.Table.Rows, PeerState.Unknown);
         CheckReach(FailsafeLifecycle.Table.Rows, FailsafeState.Off);
         CheckReach(FollowingLifecycle.Table.Rows, FollowingState.Nobody);
@@ -136,6 +137,9 @@ public sealed class LifecycleDocumentTests
         text.Append('\n');
         Append(text, "Node maintenance and manual fence", "Two independent modes of a member.", ModeLifecycle.Table.Rows, ModeState.Off);
         Append(text, ModeLifecycle.Table.Guards);
+        text.Append('\n');
+        Append(text, "Operation", "At most one [operation](cluster-operations.md) runs at a time.", OperationLifecycle.Table.Rows, OperationState.Idle);
+        Append(text, OperationLifecycle.Table.Guards);
         text.Append(
             "\n## Plain values\n\nThese values have no diagram, because they change freely or only increase:\n\n- The dynamic "
                 + "configuration, including `pause` (`PatchConfig`, `ReplaceConfig`)\n- The timeline history (`AppendHistory`)\n- The address of a pooler "

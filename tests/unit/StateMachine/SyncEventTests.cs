@@ -55,6 +55,7 @@ public sealed class SyncEventTests
             SyncReason.Silent => new ExpireMember(B, cluster.State.Members[B].LastTouchIndex),
             SyncReason.Stopped => new TouchMember(B, report with { State = PostgresState.Stopped }),
             SyncReason.Maintenance => new SetNodeMode(B, NodeMode.Maintenance, null),
+            SyncReason.Drained => new StartOperation("kind", "{}", new("drain", 1000) { Node = B, Drains = true }, 0, null),
             SyncReason.Fenced => new SetNodeMode(B, NodeMode.Fence, null),
             SyncReason.CannotLead => new TouchMember(B, report with { WatchdogFailed = true }),
             SyncReason.OtherData => new TouchMember(B, report with { Incarnation = new(9) }),
