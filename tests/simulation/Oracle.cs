@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -368,6 +369,8 @@ internal sealed class Oracle(World world)
                 + $"{(state.IsStandbyCluster ? "follows" : "does not follow")} it";
         if (!led.Checkpointed) return "the leader's checkpoint is not recorded";
         if (state.Handover is not null) return "a switchover is pending";
+        if (state.Operation is { } operation)
+            return $"{operation.Kind} waits in step {operation.Step.Name} for {OperationRules.WaitsFor(operation, new(state, 1_700_000_000_000 + world.Now))}";
         if (WhyNotSynchronous(state) is { } missing) return missing;
         foreach (Member member in state.Members.Values)
             if (member.ScheduledRestart is { } restart) return $"the restart of {member.Name} scheduled for {restart.AtUnixMs - 1_700_000_000_000} is pending";

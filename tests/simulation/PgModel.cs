@@ -61,6 +61,7 @@ internal sealed class PgModel(World world, SimHost host)
     public SyncModel Sync { get; } = new(world);
     /// <summary>synchronized_standby_slots.</summary>
     public AwaitedModel Awaited { get; } = new(world);
+    public LimitModel Limit { get; } = new(world);
     public SlotModel Slots { get; } = new(world, host);
 
     public Processes State { get; private set; }
@@ -119,6 +120,10 @@ internal sealed class PgModel(World world, SimHost host)
         MinRecovery = wal.Length;
         MinRecoveryTimeline = wal.Timeline;
     }
+
+    /// <summary>A restored copy, promoted and stopped cleanly, takes the place of the primary's data. The node keeps its incarnation.</summary>
+    public void TakeRestored(Wal copy, PromotionMark mark) =>
+        (Wal, Mark, Control, CheckpointAt, CheckpointTimeline) = (copy, mark, ControlState.ShutDown, copy.Length - 1, copy.Timeline);
 
     /// <summary>
     /// A backup of this very node, of the same timeline, takes the place of its data: it has the agent's marks, and lacks the newest records.

@@ -70,4 +70,8 @@ internal enum Plot
     StandbyStalls,
     /// <summary>In strict mode, the primary is lost for good while the only asynchronous standby has more WAL than the synchronous one.</summary>
     CatchUp,
+    /// <summary>Rolling restarts, re-clones and restores lose their client, the Raft leader or their member at every step.</summary>
+    Operations,
+    /// <summary>The same for demotions and promotions of the cluster.</summary>
+    SiteOperations,
 }

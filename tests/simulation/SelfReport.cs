@@ -17,6 +17,7 @@ internal sealed class SelfReport(World world, SimNode node)
             Port = 5432,
             ServerVersion = world.Options.Plot == Plot.Copies ? 150_000 : 0,
             TagsJson = node.File.TagsJson,
+            PendingRestartJson = world.Options.Plot == Plot.Operations ? pg.Limit.PendingJson(pg) : "",
             WatchdogFailed = node.Watchdog.Problem is not null,
             Timeline = server switch { PrimaryServer p => p.Timeline, StandbyServer s => s.Timeline, _ => (pg.Data() as PresentData)?.Timeline ?? default },
             WriteLsn = server is PrimaryServer primary ? primary.WriteLsn : default,

@@ -74,6 +74,8 @@ internal sealed class SimNode : SimHost
     public bool ShutdownRequested { get; set; }
     /// <summary>What an operator asked of the node.</summary>
     public NodeRequest Request { get; set; }
+    /// <summary>The restored data with which the requested restart comes back.</summary>
+    public Wal? RestoredCopy { get; set; }
 
     /// <summary>The lease proof in force on this host, in the agent or left behind for the guard.</summary>
     public HeldLease? Held => AgentUp ? Broken.Believe(Core.State.Lease.Held) : Guard.Lease;
@@ -211,6 +213,7 @@ internal sealed class SimNode : SimHost
         ShutdownRequested = ShutdownRequested,
         ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
         Request = Request,
+        Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
         Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
         PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
     };

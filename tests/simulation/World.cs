@@ -6,7 +6,8 @@ namespace Patroni.Raft.Simulation;
 
 /// <summary>How one run ended.</summary>
 internal sealed record SimResult(SimOptions Options, InvariantViolation? Violation, ulong TraceHash, int Entries, int Elections, int Branches, int Looks,
-    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences, string Decisions, string Report);
+    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences, string Decisions, string Report,
+    IReadOnlySet<string> Losses);
 
 /// <summary>One run: true time, an event queue, the nodes and everything between them. Single-threaded; no real time, no real randomness.</summary>
 internal sealed class World
@@ -42,9 +43,10 @@ internal sealed class World
         Catalogs = new(this);
         Receiver = new(this);
         SlotOracle = new(this);
+        Operations = new(this);
         Log = new(this);
         Nemesis = new(this);
-        Remote = options.Plot is Plot.SecondSite or Plot.StandbyStalls ? new(this) : null;
+        Remote = options.Plot is Plot.SecondSite or Plot.StandbyStalls or Plot.SiteOperations ? new(this) : null;
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, new($"n{i}"), PeerKind.Data));
         for (int i = 1; i <= options.Witnesses; i++) Add(new(this, new(i == 1 ? "w" : $"w{i}"), PeerKind.Witness));
     }
@@ -60,6 +62,7 @@ internal sealed class World
     public CatalogModel Catalogs { get; }
     public ReceiverModel Receiver { get; }
     public SlotOracle SlotOracle { get; }
+    public OperationOracle Operations { get; }
     public AbstractLog Log { get; }
     public Nemesis Nemesis { get; }
 
@@ -102,7 +105,7 @@ internal sealed class World
         if (isTold && !options.Traced) return Run(options with { Traced = true });
         return new(options, violation, world.Trace.Hash, world.Log.Entries.Count, world.Oracle.Elections, world.branches, world.looks, world.looksWithPrimary,
             world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack, world.Oracle.Silences,
-            world.Decisions.ToString(), violation is null ? "" : world.Report(violation));
+            world.Decisions.ToString(), violation is null ? "" : world.Report(violation), world.Operations.Losses);
     }
 
     private void Add(SimNode node)
@@ -247,7 +250,9 @@ internal sealed class World
     {
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
         if (upstream.Pg.IsWalledOff) return false;
-        if (upstream.Pg.State is not (Processes.Primary or Processes.Standby)) return false;
+        // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
+        bool drains = Options.Plot == Plot.Operations && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
+        if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;
         Oracle.CheckStreams(standby, upstream);
