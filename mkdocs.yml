@@ -49,6 +49,7 @@ nav:
       - connecting.md
       - pooler.md
       - maintenance.md
+      - cluster-operations.md
       - membership.md
       - upgrades.md
       - backup.md

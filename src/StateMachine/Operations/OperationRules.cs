@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
@@ -16,17 +15,8 @@ public static class OperationRules
     /// <summary>How often the Raft leader runs the planner while the cluster state does not change, in milliseconds.</summary>
     internal const long PlanMs = 500;
 
-    private static readonly ImmutableArray<OperationPlanner> Planners =
-    [
-        new RollingRestartPlanner(),
-        new ReinitPlanner(),
-        new RestorePlanner(),
-        new DemotionPlanner(),
-        new PromotionPlanner(),
-    ];
-
     /// <summary>The names of all kinds.</summary>
-    public static IEnumerable<string> Kinds => Planners.Select(static planner => planner.Kind);
+    public static IEnumerable<string> Kinds => OperationRegistry.Planners.Select(static planner => planner.Kind);
 
     /// <summary>Plans an operation. Nothing changes until the command is proposed; it is null for a refusal.</summary>
     public static (OperationPlan Plan, Command? Command) Start(string kind, string parameters, PlanInput input)
@@ -92,7 +82,7 @@ public static class OperationRules
     private static Outcome Rehearse(ClusterState state, Command command) =>
         ClusterStateMachine.Apply(state with { Proposers = state.Proposers.Clear() }, new(new(1, 1), 0, command), state.AppliedIndex + 1).Outcome;
 
-    private static OperationPlanner? PlannerOf(string kind) => Planners.FirstOrDefault(planner => planner.Kind == kind);
+    private static OperationPlanner? PlannerOf(string kind) => OperationRegistry.Planners.FirstOrDefault(planner => planner.Kind == kind);
 
     private static (OperationPlan, Command?) Refuse(OutcomeCode code, string reason) => (new OperationPlan.Refused(code, reason), null);
 }

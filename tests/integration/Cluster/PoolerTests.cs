@@ -41,6 +41,7 @@ public sealed class PoolerTests(ITestOutputHelper output)
             await using Pgbench clients = await Pgbench.StartAsync(cluster, pooler.Port, PgBouncer.Database);
             await GivenUpAsync(cluster, pooler);
             await ContinuedAsync(cluster, pooler);
+            await RolledAsync(cluster);
             PgbenchResult result = await clients.EndAsync();
             Assert.True(result.ExitCode == 0, result.Said);
         });
@@ -68,6 +69,18 @@ public sealed class PoolerTests(ITestOutputHelper output)
             + $"one writer through HAProxy alone was interrupted for up to {alone.LongestGap.TotalSeconds:0.000} s:\n{alone.Describe()}\n";
         output.WriteLine(figures);
         if (Environment.GetEnvironmentVariable("POOLER_REPORT") is { Length: > 0 } report) await File.AppendAllTextAsync(report, figures);
+    }
+
+    /// <summary>A raised limit needs a switchover, and a lowered limit a restart of the primary in place.</summary>
+    private static async Task RolledAsync(TestCluster cluster)
+    {
+        foreach (int connections in new[] { 80, 70 })
+        {
+            await cluster.PatchConfigAsync(JsonNode.Parse($$$$"""{"postgresql": {"parameters": {"max_connections": {{{{connections}}}}}}}""")!);
+            Printed printed = await cluster.CommandAsync("restart", TestCluster.Scope, "--rolling", "--pending", "--drain", "0", "--force");
+            Assert.True(printed.ExitCode == 0, printed.ToString());
+            Assert.Equal($"{connections}", await (await cluster.PrimaryAsync()).SqlAsync("SHOW max_connections"));
+        }
     }
 
     /// <summary>A transaction that stays open costs the switchover and nothing else.</summary>

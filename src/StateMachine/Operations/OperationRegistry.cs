@@ -1,6 +1,20 @@
+using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 
 namespace Patroni.Raft.StateMachine.Operations;
+
+/// <summary>All kinds of operations.</summary>
+internal static class OperationRegistry
+{
+    public static readonly ImmutableArray<OperationPlanner> Planners =
+    [
+        new RollingRestartPlanner(),
+        new ReinitPlanner(),
+        new RestorePlanner(),
+        new DemotionPlanner(),
+        new PromotionPlanner(),
+    ];
+}
 
 /// <summary>JSON of the parameters of all kinds. The CLI writes them, and the planners read them.</summary>
 [JsonSourceGenerationOptions(

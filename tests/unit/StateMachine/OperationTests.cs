@@ -1,0 +1,197 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>The planners against members that do at once what a step asks of them. The simulation adds time and faults.</summary>
+public sealed class OperationTests
+{
+    private const string Rolling = RollingRestartParameters.Kind, Pending = """{"pending":true,"drain":0}""";
+    private const string Raise = """ "max_connections":{"old_value":"100","new_value":"200"} """;
+    private const string Lower = """ "max_wal_senders":{"old_value":"10","new_value":"9"} """;
+    private const string Other = """ "shared_buffers":{"old_value":"128MB","new_value":"64MB"} """;
+    private static readonly NodeName A = new("a"), B = new("b");
+
+    private static TestCluster Cluster(string pending = "", string configuration = "{}", string members = "a b c")
+    {
+        TestCluster cluster = TestCluster.LedWith(configuration, members.Split(' ')).Upgraded();
+        foreach (NodeName node in cluster.State.Members.Keys)
+        {
+            Report(cluster, node, report => report with
+            {
+                Role = node == A ? PostgresRole.Primary : PostgresRole.Replica,
+                ReplicationState = node == A ? "" : "streaming",
+                WriteLsn = new(1000),
+                ServerVersion = 150_004,
+                PendingRestartJson = pending.Length == 0 ? "" : $"{{{pending}}}",
+            });
+        }
+        return cluster;
+    }
+
+    private static void Report(TestCluster cluster, NodeName node, Func<MemberReport, MemberReport> change) =>
+        cluster.Accept(new TouchMember(node, change(cluster.State.Members[node].Report)));
+
+    private static (OperationPlan Plan, Command? Command) Plan(TestCluster cluster, string kind, string parameters) =>
+        OperationRules.Start(kind, parameters, new(cluster.State, cluster.NowMs));
+
+    private static void Start(TestCluster cluster, string kind, string parameters) => cluster.Accept(Plan(cluster, kind, parameters).Command!);
+
+    private static Command? Due(TestCluster cluster) => OperationRules.Due(new(cluster.State, cluster.NowMs));
+
+    /// <summary>Runs until the operation ends, waits or asks for a switchover. Returns the restarts.</summary>
+    private static string Run(TestCluster cluster, Func<NodeName, MemberReport, MemberReport>? restart = null)
+    {
+        List<string> restarts = [];
+        while (cluster.State.Operation is { } operation)
+        {
+            if (cluster.State.Handover is { } request) return string.Join(' ', [.. restarts, $"switchover:{request.Leader}"]);
+            if (operation.Step.Tasks.FirstOrDefault(static task => task.IsOpen) is { } task)
+            {
+                MemberReport report = cluster.State.Members[task.Node].Report;
+                if (task.Kind != TaskKind.Verify)
+                {
+                    restarts.Add(task.Node.Value);
+                    // A standby keeps a limit that the primary has not lowered yet.
+                    bool keeps = task.Node != A && cluster.State.Members[A].Report.PendingRestartJson.Contains(Lower, StringComparison.Ordinal);
+                    report = restart?.Invoke(task.Node, report) ?? report with { PendingRestartJson = keeps ? $"{{{Lower}}}" : "" };
+                }
+                cluster.Accept(new ReportTask(new(task.Node, report), task.Index, TaskState.Done, ""));
+            }
+            else if (Due(cluster) is { } move) cluster.Accept(move);
+            else break;
+        }
+        return string.Join(' ', restarts);
+    }
+
+    private static OperationStatus Status(TestCluster cluster) => cluster.State.Operations!.Value[^1].Status;
+
+    [Theory]
+    [InlineData("", "")]
+    [InlineData(Raise, "b c switchover:a")]
+    [InlineData(Other, "b c switchover:a")]
+    [InlineData(Lower, "a b c")]
+    [InlineData(Raise + "," + Lower, "b c a b c")]
+    public void Order_follows_from_the_pending_limits(string pending, string order)
+    {
+        TestCluster cluster = Cluster(pending);
+        Start(cluster, Rolling, Pending);
+        Assert.Equal(order, Run(cluster));
+        Assert.Equal(order.Contains(':', StringComparison.Ordinal) ? OperationStatus.Running : OperationStatus.Succeeded, Status(cluster));
+    }
+
+    [Fact]
+    public void Leader_restarts_in_place_when_no_replica_can_take_over()
+    {
+        TestCluster cluster = Cluster(Other, members: "a b");
+        Report(cluster, B, static report => report with { TagsJson = """{"nofailover":true}""" });
+        Assert.Single(Assert.IsType<OperationPlan.Ready>(Plan(cluster, Rolling, Pending).Plan).Warnings);
+        Start(cluster, Rolling, Pending);
+        Assert.Equal("b a", Run(cluster));
+    }
+
+    [Theory]
+    [InlineData(Pending)]
+    [InlineData("""{"pg_version":"15.5","drain":0}""")]
+    public void Restart_that_misses_the_goal_stops_the_rollout(string parameters)
+    {
+        TestCluster cluster = Cluster(Raise);
+        Start(cluster, Rolling, parameters);
+        Assert.Equal("b", Run(cluster, static (_, unchanged) => unchanged));
+        Assert.Equal(OperationStatus.Failed, Status(cluster));
+        Assert.False(cluster.State.IsDrained(B));
+    }
+
+    [Fact]
+    public void Synchronous_standby_restarts_last_and_only_after_it_was_replaced()
+    {
+        TestCluster cluster = Cluster(Raise, """{"synchronous_mode":true}""");
+        cluster.Accept(cluster.Sync(0, "b"));
+        Start(cluster, Rolling, Pending);
+        Assert.Equal("c", Run(cluster));
+        Assert.True(cluster.State.IsDrained(B));
+        cluster.Accept(cluster.Sync(0, "c"));
+        Assert.StartsWith("b", Run(cluster));
+    }
+
+    [Fact]
+    public void Step_fails_at_its_deadline()
+    {
+        TestCluster cluster = Cluster(Raise);
+        Start(cluster, Rolling, """{"timeout":5}""");
+        cluster.ClockMs += 4_900;
+        Assert.Null(Due(cluster));
+        cluster.ClockMs += 100;
+        Assert.Equal(OperationStatus.Failed, Assert.IsType<EndOperation>(Due(cluster)).Status);
+    }
+
+    [Fact]
+    public void Cancellation_withdraws_the_requested_switchover()
+    {
+        TestCluster cluster = Cluster(Raise);
+        Start(cluster, Rolling, Pending);
+        Run(cluster);
+        cluster.Accept(OperationRules.Cancel(cluster.State.Operation!, cluster.State));
+        Assert.Null(cluster.State.Handover);
+    }
+
+    [Fact]
+    public void Step_is_not_taken_if_its_command_is_refused()
+    {
+        TestCluster cluster = Cluster();
+        cluster.Refuse(OutcomeCode.StaleVersion, new StartOperation(Rolling, "{}", new("inspect", 1000), 0, new PatchConfig("{}", 999)));
+        Assert.Null(cluster.State.Operation);
+    }
+
+    [Theory]
+    [InlineData("upgrade", "{}")]
+    [InlineData(Rolling, "null")]
+    [InlineData(Rolling, """{"pendng":true}""")]
+    [InlineData(Rolling, """{"pending":"yes"}""")]
+    [InlineData(Rolling, """{"timeout":0}""")]
+    [InlineData(Rolling, """{"drain":-1}""")]
+    [InlineData(Rolling, """{"pg_version":"17.2"}""")]
+    [InlineData(Rolling, """{"pg_version":"latest"}""")]
+    [InlineData(Rolling, """{"schedule":"2001-01-01T00:00:00Z"}""")]
+    [InlineData("reinit", "{}")]
+    [InlineData("reinit", """{"member":null}""")]
+    [InlineData("reinit", """{"member":"x"}""")]
+    [InlineData("demote-cluster", "{}")]
+    [InlineData("promote-cluster", """{"token":"x"}""")]
+    public void Wrong_request_is_invalid(string kind, string parameters) =>
+        Assert.Equal(OutcomeCode.Invalid, Assert.IsType<OperationPlan.Refused>(Plan(Cluster(), kind, parameters).Plan).Code);
+
+    [Fact]
+    public void Rollout_is_refused_when_it_would_endanger_the_cluster()
+    {
+        TestCluster silent = Cluster(Raise);
+        silent.Silence("c");
+        TestCluster strict = Cluster(Raise, """{"synchronous_mode":true,"synchronous_mode_strict":true}""", "a b");
+        Assert.All([silent, strict, Cluster(Raise, """{"pause":true}""")], static cluster =>
+            Assert.Equal(OutcomeCode.NotReady, Assert.IsType<OperationPlan.Refused>(Plan(cluster, Rolling, Pending).Plan).Code));
+    }
+
+    [Fact]
+    public void Second_operation_is_refused_but_a_second_reinit_joins_the_first()
+    {
+        TestCluster cluster = Cluster();
+        Start(cluster, "reinit", """{"member":"b"}""");
+        Assert.Equal(OutcomeCode.RequestConflict, Assert.IsType<OperationPlan.Refused>(Plan(cluster, Rolling, "{}").Plan).Code);
+        Start(cluster, "reinit", """{"member":"c"}""");
+        Assert.Equal(2, Assert.Single(cluster.State.Operations!.Value).Step.Tasks.Length);
+    }
+
+    [Fact]
+    public void Demotion_that_times_out_reverts_the_configuration()
+    {
+        TestCluster cluster = Cluster();
+        Start(cluster, "demote-cluster", """{"host":"far","timeout":5}""");
+        Assert.True(cluster.State.Config.Settings.IsStandbyCluster);
+        cluster.ClockMs += 5_000;
+        cluster.Accept(Due(cluster)!);
+        Assert.Equal((OperationStatus.Failed, false), (Status(cluster), cluster.State.Config.Settings.IsStandbyCluster));
+    }
+}
