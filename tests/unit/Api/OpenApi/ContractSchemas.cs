@@ -46,7 +46,7 @@ internal sealed class ContractSchemas
 
     private JsonObject Record(JsonTypeInfo info, bool isRequest)
     {
-        JsonPropertyInfo[] keys = [.. info.Properties.Where(static key => !key.IsExtensionData)];
+        JsonPropertyInfo[] keys = [.. info.Properties.Where(static key => !key.IsExtensionData && key.Get is not null)];
         bool IsRequired(JsonPropertyInfo key) => isRequest
             ? key.AssociatedParameter is { HasDefaultValue: false }
             : !key.IsGetNullable || WritesNull(key) || Doc(key).IsAlwaysSent;
