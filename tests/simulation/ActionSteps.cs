@@ -205,7 +205,8 @@ internal sealed class ActionSteps(World world, SimNode node)
         foreach (int pause in Stop(action.AsPrimaryUnder is not null)) yield return pause;
         if (Pg.HasProcesses) yield break;
         Failure = null;
-        if (action is { TakesRestored: true, AsPrimaryUnder: { } epoch }) Pg.TakeRestored(node.RestoredCopy!.Value, new(epoch, node.State.LatestPromotion!.Timeline));
+        if (action is { TakesRestored: true, AsPrimaryUnder: { } epoch })
+            Pg.TakeRestored(node.RestoredCopy!.Value, new(epoch, node.State.LatestPromotion!.Timeline));
         foreach (int pause in Start(action.AsPrimaryUnder is not null, action.Upstream, null)) yield return pause;
     }
 

@@ -29,7 +29,8 @@ internal static class LegacyRoleChange
         {
             if (interrupts.Received.IsCompleted || Stopwatch.GetElapsedTime(start) > wish.Patience)
             {
-                throw await GiveUpAsync(cluster, view.Scope, wish, interrupts.Received.IsCompleted ? Stopwatch.GetElapsedTime(start) : wish.Patience, cancellation);
+                var waited = interrupts.Received.IsCompleted ? Stopwatch.GetElapsedTime(start) : wish.Patience;
+                throw await GiveUpAsync(cluster, view.Scope, wish, waited, cancellation);
             }
 
             await Task.WhenAny(interrupts.Received, Task.Delay(TimeSpan.FromSeconds(1), cancellation));

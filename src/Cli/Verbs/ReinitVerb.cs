@@ -38,7 +38,8 @@ internal static class ReinitVerb
             {
                 foreach (var member in chosen)
                 {
-                    OperationDisplay.Plan(await new OperationClient(cluster).StartAsync(view, ReinitParameters.Kind, new(member, parsed.GetValue(fromLeader), forced),
+                    var parameters = new ReinitParameters(member, parsed.GetValue(fromLeader), forced);
+                    OperationDisplay.Plan(await new OperationClient(cluster).StartAsync(view, ReinitParameters.Kind, parameters,
                         OperationParameters.Default.ReinitParameters, isCheck: true, stop), terminal);
                 }
 

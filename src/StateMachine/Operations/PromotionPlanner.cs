@@ -46,7 +46,7 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
             { With = LeaveRemote(state), Warnings = risk is null ? [] : [$"{risk.Sentence}. Promoting anyway because of --force"] };
         }
         if (PromotionRules.WhyUnusable(token, input.Site ?? Reported(state, leader)) is { } unusable) return NotReady($"{unusable}. Nothing was changed");
-        ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => new MemberTask(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) })];
+        ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => Replay(node, token))];
         return new OperationPlan.Ready(step with { Name = CatchUp, Tasks = tasks },
             [$"Wait until the members have the WAL up to {token.ShutdownLsn}", "Check that the remote primary accepts no writes", $"Promote {leader}"]);
     }
@@ -73,7 +73,7 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (step.TaskOf(leader) is not { } task)
         {
             // The leader changed after the step began.
-            return new Advance(step with { Name = CatchUp, Node = leader, Tasks = [new(leader, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) }] });
+            return new Advance(step with { Name = CatchUp, Node = leader, Tasks = [Replay(leader, token)] });
         }
         if (task.IsOpen) return MemberProgress.Await(task, state);
         if (task.State == TaskState.Failed) return new Fail($"{leader}: {task.Reason}");
@@ -85,6 +85,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
     public override OperationUndo Undo(Operation operation, ClusterState state) => new(state.Config.Settings.IsStandbyCluster
         ? operation.Step.Name == Promote ? "" : "Nothing was changed."
         : "The configuration was changed, so the leader is promoted as soon as it can be. Check 'list' and the leader's agent log.");
+
+    private static MemberTask Replay(NodeName node, DemotionToken token) => new(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) };
 
     private static bool CouldLead(Member member) =>
         member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running } && MemberTags.Of(member.Report).FailoverPriority > 0;

@@ -6,6 +6,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Routing;
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Api.OpenApi;
 using Patroni.Raft.UnitTests.Releases;
@@ -23,6 +24,7 @@ public sealed class ResponseContractTests
         var step = new OperationStep("clone", 1000) { Node = new("node1"), Tasks = [new(new("node1"), TaskKind.Reclone)] };
         var state = (await release.StatesAsync())[^1] with { Operations = [new(7, "reinit", """{"member": "node1"}""", 5, default, new("", "", "", ""), step)] };
         await using ApiFixture api = await ApiFixture.StartAsync();
+        long operation = api.Node.Cluster.Upgraded().Accept(new StartOperation("reinit", """{"member": "node1"}""", step, 0, null)).Index;
         JsonObject description = OpenApiGenerator.Document();
         var routes = RouteTable.All.Where(static route => route.Methods is ["GET"] && route.Responses[0].Contract is not null)
             .Select(route => (route.Path, Contract: route.Responses[0].Contract!, Schema: SchemaOf(description, route.Path))).ToList();
@@ -33,7 +35,7 @@ public sealed class ResponseContractTests
             api.Node.Remote = NodeSituations.RemoteAnswerFor(snapshot);
             foreach ((string path, Type contract, JsonSchema schema) in routes)
             {
-                if (await api.SendAsync("GET", path.Replace("{id}", "7")) is not (200, var text)) continue;
+                if (await api.SendAsync("GET", path.Replace("{id}", $"{operation}")) is not (200, var text)) continue;
                 served.Add(path);
                 var type = ApiJsonContext.Default.Options.GetTypeInfo(contract);
                 JsonNode? sent = JsonNode.Parse(text), read = JsonSerializer.SerializeToNode(JsonSerializer.Deserialize(text, type), type);
