@@ -29,7 +29,7 @@ internal sealed class ApiContext(INode node, ApiOptions options)
     /// <exception cref="ApiStartException">A network of the allowlist cannot be read.</exception>
     public AccessControl Access => field ??= new(this);
 
-    public ExplainDocument Explanation => field ??= new(this);
+    public ExplainDocument Explanation { get; } = new(node);
 
     public Trend Trend { get; } = new();
 

@@ -92,7 +92,7 @@ public sealed class ApiHost : IAsyncDisposable
         try
         {
             await app.StartAsync(cancellation);
-            _ = api.Trend.RunAsync(api);
+            _ = api.Trend.RunAsync(() => api.View.State, api.Options.Clock, api.Stopping);
             return new(app, api, certificates);
         }
         catch (Exception error)

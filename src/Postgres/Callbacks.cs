@@ -12,11 +12,14 @@ namespace Patroni.Raft.Postgres;
 /// </summary>
 public sealed partial class Callbacks
 {
+    /// <summary>The released name of its logger, which <c>log.loggers</c> and log filters match.</summary>
+    private const string LoggerName = "Patroni.Raft.Postgres.Callbacks";
+
     private readonly ILogger log;
     private readonly Place main = new(), reload = new();
 
     /// <summary>Makes a runner.</summary>
-    public Callbacks(ILogger<Callbacks> logger) => log = logger;
+    public Callbacks(ILoggerFactory loggers) => log = loggers.CreateLogger(LoggerName);
 
     /// <summary>The status message of a callback that makes no progress; empty when there is none.</summary>
     public string Stalled => main.Stalled is { Length: > 0 } message ? message : reload.Stalled;

@@ -70,7 +70,7 @@ public sealed record PostgresSettings
     public string ConfigBaseName { get; init; } = "postgresql";
     /// <summary><c>postgresql.use_slots</c>.</summary>
     public bool UseSlots { get; init; } = true;
-    /// <summary>Whether change feeds wait for the standbys that may lead (<see cref="Configuration.AwaitedStandbys"/>); version 17 and newer.</summary>
+    /// <summary>Whether change feeds wait for the standbys that may lead (<c>AwaitedStandbys</c>); version 17 and newer.</summary>
     public bool GuardsFeeds { get; init; }
     /// <summary>Whether this instance, as a standby, has copies of the logical slots of its primary. From version 17 on it makes them itself.</summary>
     public bool CopiesLogicalSlots { get; init; }

@@ -16,6 +16,9 @@ namespace Patroni.Raft.Raft;
 /// </summary>
 public sealed partial class RaftNode : IAsyncDisposable
 {
+    /// <summary>The released name of its logger, which <c>log.loggers</c> and log filters match.</summary>
+    private const string LoggerName = "Patroni.Raft.Raft.RaftNode";
+
     private readonly RaftOptions options;
     private readonly ILogger logger;
     private readonly NodeDirectory directory;
@@ -156,7 +159,7 @@ public sealed partial class RaftNode : IAsyncDisposable
                 directory.CheckName(name);
             }
 
-            node = new RaftNode(options, directory, meta, tls, loggerFactory.CreateLogger<RaftNode>());
+            node = new RaftNode(options, directory, meta, tls, loggerFactory.CreateLogger(LoggerName));
             await node.OpenAsync(stateMachine, loggerFactory, cancellation);
             return node;
         }

@@ -16,7 +16,7 @@ public sealed record RaftMember(EndPoint EndPoint, bool IsSelf, bool IsLeader, T
 /// <param name="Generation">Generation of the group; 0 before.</param>
 /// <param name="Members">The members in its stored configuration.</param>
 /// <param name="Leader">The leader that it knows.</param>
-/// <param name="Metadata">What it tells about itself (<see cref="RaftOptions.Metadata"/>).</param>
+/// <param name="Metadata">What it tells about itself (<c>RaftOptions.Metadata</c>).</param>
 public sealed record RaftPeer(
     EndPoint EndPoint,
     Guid ClusterId,

@@ -1,4 +1,5 @@
 using System.Text;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -51,7 +52,7 @@ public static class DynamicConfigurationCache
             File.Delete(temporary);
             using (var stream = new FileStream(temporary, new FileStreamOptions
             {
-                Mode = FileMode.CreateNew, Access = FileAccess.Write, Share = FileShare.None, UnixCreateMode = DataDirectory.ModeOfFiles(dataDirectory),
+                Mode = FileMode.CreateNew, Access = FileAccess.Write, Share = FileShare.None, UnixCreateMode = DataFileMode.Of(dataDirectory),
             }))
             {
                 stream.Write(Encoding.UTF8.GetBytes(json));

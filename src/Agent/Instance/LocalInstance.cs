@@ -25,8 +25,8 @@ public sealed class LocalInstance : IAsyncDisposable
     public LocalInstance(PostgresSettings settings, GuardKeeper guard, ILoggerFactory loggers)
     {
         this.loggers = loggers;
-        Controller = new(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
-            loggers.CreateLogger<InstanceController>(), guard);
+        Controller = guard.CreateController(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
+            loggers.CreateLogger<InstanceController>());
         parts = Make(settings);
     }
 

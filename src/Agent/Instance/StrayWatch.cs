@@ -57,7 +57,7 @@ public sealed partial class StrayWatch(NodeConfiguration node, GuardCommand guar
         PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         // Its own agent keeps it.
         if (AgentLock.WhoHas(settings.DataDir) is not null) return;
-        using var guard = new GuardKeeper(settings.DataDir, guardCommand, loggers.CreateLogger<GuardKeeper>());
+        using var guard = new GuardKeeper(settings.DataDir, guardCommand, loggers.CreateLogger(GuardKeeper.LoggerName));
         await using var instance = new LocalInstance(settings, guard, loggers);
         using var owner = new OwnerKeeper(() => settings.DataDir, node.Name, static () => { }, loggers.CreateLogger<OwnerKeeper>());
         var observer = new InstanceObserver(instance, node.Name, owner);

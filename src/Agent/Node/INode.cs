@@ -96,15 +96,6 @@ public interface INode
     NodeKey? NodeKey { get; }
 }
 
-/// <summary>The result of a local operation.</summary>
-/// <param name="Succeeded">Whether it was done (or accepted).</param>
-/// <param name="Message">One sentence for the operator.</param>
-public sealed record OperationResult(bool Succeeded, string Message)
-{
-    /// <summary>The request was refused because another action is in progress.</summary>
-    public bool IsBusy { get; init; }
-}
-
 /// <summary>A voter of the Raft group.</summary>
 /// <param name="Name">Its name, or empty when it has not registered.</param>
 /// <param name="Address">host:port of its Raft endpoint.</param>
@@ -121,6 +112,3 @@ public sealed record RaftMemberView(string Name, string Address, bool IsLeader, 
 /// <param name="Name">Node name.</param>
 /// <param name="Scope">Cluster scope.</param>
 public sealed record RaftIdentity(string ClusterId, long Generation, string Address, string Name, string Scope);
-
-/// <summary>The replicated log could not answer in time.</summary>
-public sealed class ClusterUnavailableException(string message, Exception? cause = null) : Exception(message, cause);

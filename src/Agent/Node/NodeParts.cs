@@ -31,7 +31,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Action wake = voter.Mailbox.Wake;
         Log = loggers.CreateLogger<NodeAgent>();
         PostgresSettings settings = ConfigurationKeeper.LastKnown(files.Current);
-        Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger<GuardKeeper>());
+        Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger(GuardKeeper.LoggerName));
         Watchdog = new(() => files.Current.Watchdog, loggers.CreateLogger<WatchdogKeeper>());
         Instance = new(settings, Guard, loggers) { Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host) };
         Alone = new(Guard.Files);
@@ -54,7 +54,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Ports = new(Instance, voter.Self, wake, voter.Ending);
         Remote = new(voter, Instance, Looks, Log);
         Checkpoints = new(Instance, Looks.Trigger, Log, voter.Ending);
-        Callbacks = new(Instance, new(loggers.CreateLogger<Callbacks>()));
+        Callbacks = new(Instance, new(loggers));
         Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
         Awaited = new(Instance, loggers.CreateLogger<AwaitedKeeper>());

@@ -29,7 +29,7 @@ internal sealed class Voter : IDisposable
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
         addresses = new(cluster);
-        Votes = new(this);
+        Votes = new(configuration, raft, Self, loggers.CreateLogger<VoteManager>(), Ending);
         cluster.Changed += Mailbox.Wake;
         raft.LeadershipChanged += OnLeadershipChanged;
     }

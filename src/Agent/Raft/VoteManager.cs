@@ -1,19 +1,21 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Raft;
 
 /// <summary>Asks the Raft leader for a change until this node's vote matches <c>raft.voter</c>. Called by the HA loop.</summary>
-internal sealed partial class VoteManager(Voter voter)
+internal sealed partial class VoteManager(
+    ConfigurationStore configuration, RaftNode raft, NodeName self, ILogger<VoteManager> log, CancellationToken ending)
 {
     /// <summary>After a success, the node needs some time to see the change in its own Raft log.</summary>
     private const long RetryMs = 1_000, SettleMs = 5_000;
 
-    private readonly ILogger log = voter.Loggers.CreateLogger<VoteManager>();
     private Task<string?>? request;
-    private bool wasWanted = voter.Configuration.Current.Raft.IsVoter;
+    private bool wasWanted = configuration.Current.Raft.IsVoter;
     private bool isChanging;
     private long nextMs;
 
@@ -22,17 +24,17 @@ internal sealed partial class VoteManager(Voter voter)
 
     public void Look(AppliedCluster applied, long nowMs)
     {
-        bool wanted = voter.Raft.WantsVote = voter.Configuration.Current.Raft.IsVoter;
+        bool wanted = raft.WantsVote = configuration.Current.Raft.IsVoter;
         if (request is { IsCompleted: false }) return;
         string? refusal = request is { IsCompletedSuccessfully: true } ? request.Result : request?.Exception?.GetBaseException().Message;
         bool isAnswered = request is not null && wanted == wasWanted;
         if (isAnswered) nextMs = nowMs + (refusal is null ? SettleMs : RetryMs);
         if (wanted != wasWanted) (nextMs, Problem) = (0, "");
         (request, wasWanted) = (null, wanted);
-        if (!applied.IsCurrent || !applied.State.Peers.TryGetValue(voter.Self, out Peer? own)) return;
-        if (voter.Raft.IsRemoved || (own.IsNonVoter != wanted && voter.Raft.IsNonVoter != wanted))
+        if (!applied.IsCurrent || !applied.State.Peers.TryGetValue(self, out Peer? own)) return;
+        if (raft.IsRemoved || (own.IsNonVoter != wanted && raft.IsNonVoter != wanted))
         {
-            if (isChanging && !voter.Raft.IsRemoved) LogChanged(wanted ? "voter" : "non-voter");
+            if (isChanging && !raft.IsRemoved) LogChanged(wanted ? "voter" : "non-voter");
             (isChanging, Problem) = (false, "");
             return;
         }
@@ -42,7 +44,7 @@ internal sealed partial class VoteManager(Voter voter)
         if (nowMs < nextMs) return;
         // A Raft leader of an earlier version does not know the request.
         if (applied.State.FeatureLevel < NonVoterRules.Level) Report(wanted, NonVoterRules.WhyNotNonVoter(applied.State, own)?.Why.Sentence);
-        else request = Task.Run(() => voter.Raft.RequestVoteChangeAsync(wanted, voter.Ending));
+        else request = Task.Run(() => raft.RequestVoteChangeAsync(wanted, ending));
     }
 
     private void Report(bool wanted, string? refusal)

@@ -13,16 +13,15 @@ namespace Patroni.Raft.Api.Documents;
 /// <summary>
 /// What <c>patroni-raft explain</c> prints as JSON, and who could take over now. The command asks every voter; this node tells what it sees itself.
 /// </summary>
-internal sealed class ExplainDocument(ApiContext api)
+internal sealed class ExplainDocument(INode node)
 {
     private Told told = new([], []);
 
-    public ExplainResponse Build(long limit)
+    public ExplainResponse Build(StatusView view, DateTimeOffset time, long limit)
     {
-        StatusView view = api.View;
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
-        Situation now = Situations.Of(state, state.Events, Voters(state), api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds(), leaseAgeMs);
+        Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs);
         return new(
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
                 now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null),
@@ -35,7 +34,7 @@ internal sealed class ExplainDocument(ApiContext api)
     }
 
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
-        snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, api.Node.NowMs - snapshot.LeaseAtMs) : null;
+        snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, node.NowMs - snapshot.LeaseAtMs) : null;
 
     private static TakeoverInfo Takeover(ClusterState state, Member member, bool isLeaderLost)
     {
@@ -47,11 +46,11 @@ internal sealed class ExplainDocument(ApiContext api)
     }
 
     /// <summary>Nobody, while this node knows a leader of the Raft group: then there is a quorum, whoever is missing.</summary>
-    private ImmutableArray<VoterHealth> Voters(ClusterState state)
+    private ImmutableArray<VoterHealth> Voters(StatusView view)
     {
-        if (api.View.Snapshot.Raft.LeaderAddress.Length > 0) return [];
-        long limitMs = state.Settings.TtlMs;
-        return [.. api.Node.RaftMembers.Select(member =>
+        if (view.Snapshot.Raft.LeaderAddress.Length > 0) return [];
+        long limitMs = view.State.Settings.TtlMs;
+        return [.. node.RaftMembers.Select(member =>
             new VoterHealth(member.Name.Length > 0 ? member.Name : member.Address, member.LastSeenMs <= limitMs, false))];
     }
 

@@ -4,6 +4,7 @@ using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
+using Patroni.Raft.Api.Operations;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
@@ -69,7 +70,7 @@ internal static class ConfigEndpoints
             return;
         }
         Command command = commandOf(body.Text, expected);
-        (string? after, string? invalid) = await CheckAsync(api, before, command, body.Text, expected, context.RequestAborted);
+        (string? after, string? invalid) = await ConfigCheck.RunAsync(api, before, command, body.Text, expected, context.RequestAborted);
         if (invalid is not null)
         {
             await Reply.Text(context, 400, invalid);
@@ -90,41 +91,8 @@ internal static class ConfigEndpoints
             OutcomeCode.StaleVersion => 412,
             _ => 503,
         };
-        await Reply.Text(context, status, Brief(WhyRefused(outcome, after, state)));
+        await Reply.Text(context, status, ConfigCheck.Brief(WhyRefused(outcome, after, state)));
     }
-
-    /// <summary>The checks that the state machine cannot make. Returns the configuration after the change, and the refusal or null.</summary>
-    internal static async Task<(string? After, string? Refusal)> CheckAsync(
-        ApiContext api, ClusterState before, Command command, string json, long expected, CancellationToken cancellation)
-    {
-        SettingMap held = before.Config.Settings.Document;
-        ConfigurationProblem? excess = SettingLimits.Check(json, held);
-        string? after = command is PatchConfig && excess is null
-            ? DynamicConfiguration.Patch(before.Config.Json, json, before.FeatureLevel)
-            : json;
-        if (after is not null && (excess ?? SettingLimits.Check(after, held)) is { } tooLarge)
-            return (after, tooLarge.Message);
-
-        if (after is not null
-            && (UnsupportedSettings.Refusal(after, before.Config.Json, command is PatchConfig ? json : null)
-                ?? UnsupportedSettings.RefusalDuringUpgrade(after, held, before.FeatureLevel)) is { } unsupported)
-            return (after, Brief(unsupported));
-
-        if (after is not null && before is { FeatureLevel: < ClusterStateMachine.StandbyClusterLevel, Settings.IsStandbyCluster: false }
-            && DynamicConfiguration.ReadAccepted(after).IsStandbyCluster)
-            return (after, "standby_cluster: some agents are too old for this setting. Upgrade every agent first. Nothing was changed.");
-
-        if (after is not null && (expected == 0 || expected == before.Config.Version) && SettingAdvice.Refusal(after) is { } wrong)
-            return (after, Brief(wrong));
-        // Versions only grow: one that is over will be refused for that, and whoever reads again gets another result to be judged.
-        bool isLate = expected > 0 && expected < before.Config.Version;
-        if (after is not null && !isLate && await api.Node.WhyRefusedAsync(after, before, cancellation) is { } reason)
-            return (after, Brief(reason));
-
-        return (after, null);
-    }
-
-    private static string Brief(string refusal) => ConfigurationProblem.Shorten(refusal, 16_000);
 
     private static (Outcome Outcome, ClusterState State) Rehearse(ClusterState before, Command command)
     {

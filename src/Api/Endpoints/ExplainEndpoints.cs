@@ -7,6 +7,6 @@ namespace Patroni.Raft.Api.Endpoints;
 internal static class ExplainEndpoints
 {
     public static Task Get(HttpContext context, ApiContext api) => EventsEndpoints.TryRead(context.Request, "limit", 1, out long limit)
-        ? Reply.Json(context, api.Explanation.Build(limit))
+        ? Reply.Json(context, api.Explanation.Build(api.View, api.Options.Clock.GetUtcNow(), limit))
         : Reply.Text(context, 400, "limit must be a whole number from 0.");
 }

@@ -27,7 +27,7 @@ internal static class OperationStarter
             (OperationPlan plan, Command? command) = OperationRules.Start(kind, parameters, input);
             // An operation must not change the configuration in a way that PATCH /config refuses.
             if (plan is OperationPlan.Ready { With: PatchConfig patch }
-                && (await ConfigEndpoints.CheckAsync(api, before, patch, patch.PatchJson, patch.ExpectedVersion, cancellation)).Refusal is { } refusal)
+                && (await ConfigCheck.RunAsync(api, before, patch, patch.PatchJson, patch.ExpectedVersion, cancellation)).Refusal is { } refusal)
                 return (new OperationPlan.Refused(OutcomeCode.Invalid, refusal), before, 0);
             if (command is null || isCheck) return (plan, before, 0);
             (Outcome outcome, ClusterState after) = await api.ProposeAsync(context, command);

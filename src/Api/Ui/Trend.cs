@@ -20,14 +20,13 @@ internal sealed class Trend
     private readonly Queue<TrendSample> samples = new(Capacity);
 
     /// <summary>Takes samples until it is stopped.</summary>
-    /// <param name="api">Whose state.</param>
-    public async Task RunAsync(ApiContext api)
+    public async Task RunAsync(Func<ClusterState> state, TimeProvider clock, CancellationToken cancellation)
     {
         using var timer = new PeriodicTimer(Interval);
         try
         {
-            do Take(api.View.State, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
-            while (await timer.WaitForNextTickAsync(api.Stopping));
+            do Take(state(), clock.GetUtcNow().ToUnixTimeMilliseconds());
+            while (await timer.WaitForNextTickAsync(cancellation));
         }
         catch (OperationCanceledException)
         {

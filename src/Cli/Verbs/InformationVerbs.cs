@@ -45,7 +45,7 @@ internal static class InformationVerbs
         var command = new Command("version", "Output version of patronictl command or a running Patroni instance") { name, members, ClusterVerb.Group() };
         command.SetAction(async (parsed, stop) =>
         {
-            terminal.Output.WriteLine("patronictl version " + CommandLine.Version);
+            terminal.Output.WriteLine("patronictl version " + ProgramVersion.Current);
             if (parsed.GetValue(name) is not { } wantedCluster)
             {
                 return 0; // Only a cluster that is named is asked, as in patronictl.

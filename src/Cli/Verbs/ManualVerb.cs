@@ -10,7 +10,7 @@ internal static class ManualVerb
     public static void AddTo(RootCommand root, Terminal terminal, string program)
     {
         var command = new Command("manual", "Print the man page of this program") { Hidden = true };
-        command.SetAction(_ => terminal.Output.Write(new ManualPage(program, CommandLine.Version).Render(root)));
+        command.SetAction(_ => terminal.Output.Write(new ManualPage(program, ProgramVersion.Current).Render(root)));
         root.Subcommands.Add(command);
     }
 }

@@ -37,7 +37,7 @@ internal static class NodeVerbs
         {
             if (parsed.GetValue(version))
             {
-                terminal.Output.WriteLine("patroni-raft " + CommandLine.Version);
+                terminal.Output.WriteLine("patroni-raft " + ProgramVersion.Current);
                 return 0;
             }
 

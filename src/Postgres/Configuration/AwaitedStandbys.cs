@@ -25,7 +25,7 @@ public sealed class AwaitedStandbys(PostgresSettings settings)
     /// <exception cref="IOException">They cannot be written; what is there stays.</exception>
     public void Write(IEnumerable<string> slots) =>
         DurableFile.WriteIfChanged(FilePath, $"{UserFiles.HeaderStart}\nsynchronized_standby_slots = {PostgresqlConf.Quote(string.Join(',', slots))}\n",
-            DataDirectory.ModeOfFiles(settings.DataDir));
+            DataFileMode.Of(settings.DataDir));
 
     /// <summary>Removes the file, which nothing includes any more.</summary>
     public void Remove()

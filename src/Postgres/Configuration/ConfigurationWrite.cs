@@ -12,7 +12,7 @@ public abstract record ConfigurationWrite
     public sealed record Written(ImmutableArray<string> ChangedFiles, bool UpstreamNeedsRestart) : ConfigurationWrite
     {
         /// <summary>
-        /// Whether a running server must be told. What needs a restart is seen in <see cref="Status.InstanceStatus.PendingRestart"/> afterwards.
+        /// Whether a running server must be told. What needs a restart is seen in <c>InstanceStatus.PendingRestart</c> afterwards.
         /// </summary>
         public bool NeedsReload => !ChangedFiles.IsEmpty;
         /// <summary>Whether the former pg_hba.conf was left for the agent's next login, see <see cref="ConfiguredRole.Primary"/>.</summary>

@@ -78,7 +78,7 @@ public static class HbaLockout
 
     private static HbaLogin LoginOf(PostgresSettings settings)
     {
-        PostgresAddress local = LocalServer.LocalAddress(settings);
+        PostgresAddress local = ConfiguredAddress.Of(settings);
         bool socket = local.Host.StartsWith('/');
         IPAddress? from = !socket && IPAddress.TryParse(local.Host, out IPAddress? known) ? SourceFor(known) : null;
         return new(settings.Superuser.Username, settings.Database, socket, from,

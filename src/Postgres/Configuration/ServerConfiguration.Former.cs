@@ -24,7 +24,7 @@ public sealed partial class ServerConfiguration
     /// <param name="commands">Asks it.</param>
     /// <param name="limit">Longest time for its answer.</param>
     /// <param name="cancellation">Ends it.</param>
-    public async Task KeepRulesAsync(Status.InstanceCommands commands, TimeSpan limit, CancellationToken cancellation = default)
+    public async Task KeepRulesAsync(IRunningConfiguration commands, TimeSpan limit, CancellationToken cancellation = default)
     {
         LastStart last = new(settings);
         if (ReadRules() is not { } rules || rules == last.AccessRules) return;
@@ -40,7 +40,7 @@ public sealed partial class ServerConfiguration
     /// <param name="commands">Asks it.</param>
     /// <param name="limit">Longest time for its answer; without one all stays as it was noted.</param>
     /// <param name="cancellation">Ends it.</param>
-    public async Task KeepRunningAsync(Status.InstanceCommands commands, TimeSpan limit, CancellationToken cancellation = default)
+    public async Task KeepRunningAsync(IRunningConfiguration commands, TimeSpan limit, CancellationToken cancellation = default)
     {
         ImmutableHashSet<string> held = await HeldAsync(cancellation);
         if (held.IsEmpty) return;

@@ -80,7 +80,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     public void AddBootstrapHba()
     {
         if (settings.PgHba.IsEmpty && !settings.Parameters.ContainsKey("hba_file"))
-            files.AddToHba(settings.BootstrapPgHba, DataDirectory.ModeOfFiles(settings.DataDir));
+            files.AddToHba(settings.BootstrapPgHba, DataFileMode.Of(settings.DataDir));
     }
 
     /// <summary>Writes all files for a role, without the parameters that the installed server refuses (<see cref="LeftOut"/>).</summary>
@@ -122,7 +122,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     {
         try
         {
-            files.Keep(DataDirectory.ModeOfFiles(settings.DataDir));
+            files.Keep(DataFileMode.Of(settings.DataDir));
             own = await UserFileTrial.RunAsync(settings, majorVersion, files.Own, isReplaced: false, cancellation);
             automatic = await UserFileTrial.RunAsync(settings, majorVersion, AutomaticFile, isReplaced: true, cancellation);
             // What is a default again must not come from there.
@@ -152,7 +152,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
         try
         {
             ImmutableArray<string>.Builder changed = ImmutableArray.CreateBuilder<string>();
-            UnixFileMode mode = DataDirectory.ModeOfFiles(settings.DataDir);
+            UnixFileMode mode = DataFileMode.Of(settings.DataDir);
             files.Keep(mode);
             MakeDirectories(majorVersion);
             if (role is ConfiguredRole.AsWritten asked)

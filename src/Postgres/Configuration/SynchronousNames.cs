@@ -34,7 +34,7 @@ public sealed class SynchronousNames(PostgresSettings settings)
         {
             made = new(FilePath,
                 new FileStreamOptions
-                { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = DataDirectory.ModeOfFiles(settings.DataDir) });
+                { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = DataFileMode.Of(settings.DataDir) });
         }
         catch (IOException) when (File.Exists(FilePath))
         {
@@ -62,7 +62,7 @@ public sealed class SynchronousNames(PostgresSettings settings)
     /// <exception cref="IOException">It cannot be written; what is there stays.</exception>
     public void Write(string? value, bool isProven)
     {
-        UnixFileMode mode = DataDirectory.ModeOfFiles(settings.DataDir);
+        UnixFileMode mode = DataFileMode.Of(settings.DataDir);
         if (value is null)
         {
             if (IsManaged) DurableFile.Write(FilePath, Unmanaged, mode);

@@ -59,16 +59,6 @@ public static class DataDirectory
     public static bool HasCluster(string dataDir) => File.Exists(Path.Combine(dataDir, "PG_VERSION"));
 
     /// <summary>
-    /// The mode of what is written among the data: readable for the group where the directory is (initdb --allow-group-access), as PostgreSQL's own files are.
-    /// A backup that another user makes ends at the first file that it cannot read.
-    /// </summary>
-    public static UnixFileMode ModeOfFiles(string dataDir)
-    {
-        const UnixFileMode user = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        return Directory.Exists(dataDir) ? user | (File.GetUnixFileMode(dataDir) & UnixFileMode.GroupRead) : user;
-    }
-
-    /// <summary>
     /// Opens it for the group where its content was copied so. It is made for its user alone, no tool changes one that is there, and PostgreSQL gives its new
     /// files the rights of the directory.
     /// </summary>

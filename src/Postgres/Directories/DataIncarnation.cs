@@ -117,6 +117,6 @@ public static class DataIncarnation
         string managed = isManaged ? ManagedLine + "\n" : group.Length > 0 ? "\n" : "";
         DurableFile.Write(Path.Combine(dataDir, FileName),
             string.Create(CultureInfo.InvariantCulture, $"{incarnation.Value:x16}\n{self.Value}\n{managed}{(group.Length > 0 ? group + "\n" : "")}"),
-            DataDirectory.ModeOfFiles(dataDir));
+            DataFileMode.Of(dataDir));
     }
 }

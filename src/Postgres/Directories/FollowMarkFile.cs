@@ -18,7 +18,7 @@ public static class FollowMarkFile
     public static void Write(string dataDir, FollowMark mark, NodeName self, Incarnation incarnation) =>
         DurableFile.Ensure(Path.Combine(dataDir, FileName), string.Create(CultureInfo.InvariantCulture,
             $"epoch {mark.Epoch}\ntimeline {mark.Timeline.Value}\nevents {mark.Events}\nincarnation {incarnation}\nnode {self.Value}\n"),
-            DataDirectory.ModeOfFiles(dataDir));
+            DataFileMode.Of(dataDir));
 
     /// <summary>Removes it, durably.</summary>
     public static void Remove(string dataDir) => DurableFile.Delete(Path.Combine(dataDir, FileName));

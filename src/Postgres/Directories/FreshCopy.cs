@@ -14,7 +14,7 @@ internal static class FreshCopy
     {
         string folder = Path.Combine(dataDir, Folder);
         Directory.CreateDirectory(folder, File.GetUnixFileMode(dataDir));
-        DurableFile.Write(Path.Combine(folder, FileName), "", DataDirectory.ModeOfFiles(dataDir));
+        DurableFile.Write(Path.Combine(folder, FileName), "", DataFileMode.Of(dataDir));
     }
 
     /// <summary>Whether a directory is one.</summary>

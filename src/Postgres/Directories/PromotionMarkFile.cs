@@ -22,7 +22,7 @@ public sealed record PromotionMarkFile(Epoch Epoch, TimelineId TimelineBefore, N
     /// <exception cref="IOException">It may not be on disk: do not promote.</exception>
     public void Write(string dataDir) => DurableFile.Write(Path.Combine(dataDir, FileName), string.Create(CultureInfo.InvariantCulture,
         $"epoch {Epoch.Generation} {Epoch.Index}\ntimeline_before {TimelineBefore.Value}\nincarnation {Incarnation.Value:x16}\nnode {Node.Value}\n"),
-        DataDirectory.ModeOfFiles(dataDir));
+        DataFileMode.Of(dataDir));
 
     /// <summary>Reads the mark of this node and this life of the directory.</summary>
     public static PromotionMarkFileState Read(string dataDir, NodeName self, Incarnation incarnation)

@@ -21,7 +21,7 @@ public static class SignalFiles
         if (mode == LaunchMode.Private) return;
         DurableFile.Delete(Path.Combine(dataDir, Recovery));
         if (mode == LaunchMode.Primary) DurableFile.Delete(Path.Combine(dataDir, Standby));
-        else if (!HasStandby(dataDir)) DurableFile.Write(Path.Combine(dataDir, Standby), "", DataDirectory.ModeOfFiles(dataDir));
+        else if (!HasStandby(dataDir)) DurableFile.Write(Path.Combine(dataDir, Standby), "", DataFileMode.Of(dataDir));
         // Found, perhaps in the page cache only: without it, whoever starts PostgreSQL after a power loss would start a primary.
         else DurableFile.FsyncDirectory(dataDir);
     }
@@ -36,7 +36,7 @@ public static class SignalFiles
     /// <summary>Asks for a recovery that ends in a primary; standby.signal, which would win, asks for one that never ends.</summary>
     internal static void RequestRecovery(string dataDir)
     {
-        DurableFile.Write(Path.Combine(dataDir, Recovery), "", DataDirectory.ModeOfFiles(dataDir));
+        DurableFile.Write(Path.Combine(dataDir, Recovery), "", DataFileMode.Of(dataDir));
         DurableFile.Delete(Path.Combine(dataDir, Standby));
     }
 

@@ -14,7 +14,7 @@ public static class UnusedData
     /// <summary>Writes it durably, after the clean stop that ends the initialization.</summary>
     /// <exception cref="IOException">It may not be on disk.</exception>
     public static void Mark(string dataDir, ControlData control, NodeName self, Incarnation incarnation) =>
-        DurableFile.Write(Path.Combine(dataDir, FileName), Content(control, self, incarnation), DataDirectory.ModeOfFiles(dataDir));
+        DurableFile.Write(Path.Combine(dataDir, FileName), Content(control, self, incarnation), DataFileMode.Of(dataDir));
 
     /// <summary>Whether the directory is still what the initialization left.</summary>
     public static bool IsUnused(string dataDir, ControlData control, NodeName self, Incarnation incarnation) =>

@@ -161,19 +161,11 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
                 $"cannot connect to {address}: {ErrorText.Of(failure)}");
         List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, user, Console, null, int.MaxValue);
         conninfo.Add(new("connect_timeout", "2"));
-        Dictionary<string, string> environment = new(Tool.CLocale);
-        if (user.Password is { } password) environment["PGPASSWORD"] = password;
-        ToolResult result = await Tool.RunAsync(new()
-        {
-            File = psql,
-            Arguments =
-            [
-                "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}", "-d", Conninfo.Format(conninfo),
-                .. orders.SelectMany(static order => new[] { "-c", order }),
-            ],
-            WorkingDirectory = "/",
-            Environment = environment,
-        }, limit, cancellation: cancellation);
+        ToolResult result = await Psql.RunAsync(psql,
+        [
+            "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}", "-d", Conninfo.Format(conninfo),
+            .. orders.SelectMany(static order => new[] { "-c", order }),
+        ], user.Password, limit, cancellation);
         if (result.IsSuccess) return new(PgBouncerOutcome.Done, result.Output);
         return new(
             result.Exit is null

@@ -39,12 +39,6 @@ public sealed partial class InstanceController : IDisposable
     {
     }
 
-    /// <summary>Makes a controller whose PostgreSQL is launched and promoted by its guard.</summary>
-    public InstanceController(string dataDir, string serverBinary, string logFile, ILogger<InstanceController> logger, GuardKeeper guard)
-        : this(dataDir, serverBinary, logFile, logger, (ILauncher)guard)
-    {
-    }
-
     internal InstanceController(
         string dataDir, string serverBinary, string logFile, ILogger logger, ILauncher launcher, Func<string, InstanceProcesses>? scan = null,
         ProcessTable? table = null)

@@ -4,17 +4,6 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Processes;
 
-/// <summary>How PostgreSQL is started.</summary>
-public enum LaunchMode
-{
-    /// <summary>With standby.signal: it cannot become writable without a promotion.</summary>
-    Standby,
-    /// <summary>Writable as soon as it is up; needs a lease.</summary>
-    Primary,
-    /// <summary>Writable but reachable only through a private socket directory: bootstrap's start. Existing signal files are left alone.</summary>
-    Private,
-}
-
 /// <summary>An order to start PostgreSQL.</summary>
 /// <param name="Mode">How.</param>
 /// <param name="Epoch">The leadership under which a writable start is made; recorded, and <see cref="Epoch.None"/> for a standby.</param>

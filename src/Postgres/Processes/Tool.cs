@@ -6,12 +6,13 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <param name="Exit">Exit status; null when it could not be started, ran too long or was cancelled.</param>
 /// <param name="Output">The end of stdout and stderr together (at most 256 KiB).</param>
 /// <param name="Error">Why there is no exit status.</param>
-internal sealed record ToolResult(ProcessExit? Exit, string Output, string? Error)
+public sealed record ToolResult(ProcessExit? Exit, string Output, string? Error)
 {
-    internal bool IsSuccess => Exit is { IsSuccess: true };
+    /// <summary>Whether it ended with exit code 0.</summary>
+    public bool IsSuccess => Exit is { IsSuccess: true };
 
     /// <summary>For messages: exit status and the last lines.</summary>
-    internal string Describe()
+    public string Describe()
     {
         string[] lines = Output.Split(['\n', '\r'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
         string tail = string.Join("; ", lines.TakeLast(3));

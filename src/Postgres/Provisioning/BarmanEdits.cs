@@ -19,7 +19,7 @@ public static partial class BarmanEdits
     {
         string path = Path.Combine(dataDir, "postgresql.auto.conf");
         if (DurableFile.ReadOrNull(path) is { } text && Edit().IsMatch(text))
-            DurableFile.Write(path, Edit().Replace(text, replacement), DataDirectory.ModeOfFiles(dataDir));
+            DurableFile.Write(path, Edit().Replace(text, replacement), DataFileMode.Of(dataDir));
     }
 
     [GeneratedRegex(@"^#BARMAN#([ \t]*archive_command\b.*\n)archive_command = '?false'?\n", RegexOptions.Multiline)]

@@ -78,7 +78,7 @@ public sealed class ForeignTimelines(PostgresSettings settings)
         ? await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, Limit, cancellation)
         : null;
 
-    private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataDirectory.ModeOfFiles(settings.DataDir));
+    private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataFileMode.Of(settings.DataDir));
 
     private string FileOf(TimelineId timeline) => Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(timeline));
 }

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using Npgsql;
 using Npgsql.Replication;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Values;
 
@@ -19,7 +20,7 @@ public readonly record struct CommandResult(string? Error)
 }
 
 /// <summary>Commands that need a connection of their own, because they take long or must not disturb the status connection.</summary>
-public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposable
+public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfiguration, IAsyncDisposable
 {
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan ReconnectPause = TimeSpan.FromMilliseconds(20);
@@ -61,10 +62,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
         }
     }
 
-    /// <summary>What the running server has of these parameters, as it shows them; null when it does not answer.</summary>
-    /// <param name="names">Names that it knows.</param>
-    /// <param name="limit">Longest time to wait.</param>
-    /// <param name="cancellation">Ends the wait.</param>
+    /// <inheritdoc/>
     public async Task<IReadOnlyDictionary<string, string>?> ReadParametersAsync(IReadOnlyCollection<string> names, TimeSpan limit,
         CancellationToken cancellation)
     {
@@ -87,9 +85,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IAsyncDisposab
         }
     }
 
-    /// <summary>Path of the file of access rules, if the server could load it as it is now; null when it could not, or does not answer.</summary>
-    /// <param name="limit">Longest time to wait.</param>
-    /// <param name="cancellation">Ends the wait.</param>
+    /// <inheritdoc/>
     public async Task<string?> ReadLoadableRulesAsync(TimeSpan limit, CancellationToken cancellation)
     {
         using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);

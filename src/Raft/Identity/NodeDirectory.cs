@@ -21,11 +21,11 @@ internal sealed class NodeDirectory : IDisposable
 
     public ILogDirectory Files { get; }
 
-    /// <summary>For the base class of <see cref="Node.DurableLog"/>, which wants a directory that it never uses.</summary>
+    /// <summary>For the base class of <c>DurableLog</c>, which wants a directory that it never uses.</summary>
     public string IdlePath { get; }
 
     /// <param name="path">The directory.</param>
-    /// <param name="disk">Holds its files in the place of the real one; see <see cref="RaftOptions.Disk"/>.</param>
+    /// <param name="disk">Holds its files in the place of the real one; see <c>RaftOptions.Disk</c>.</param>
     /// <exception cref="RaftStartException">In use, or not writable.</exception>
     public static NodeDirectory Open(string path, ILogDirectory? disk = null)
     {

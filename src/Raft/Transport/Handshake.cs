@@ -7,7 +7,7 @@ namespace Patroni.Raft.Raft.Transport;
 /// <summary>What a connection is for.</summary>
 internal enum ConnectionPurpose : byte
 {
-    /// <summary>The library's consensus protocol (<see cref="RaftTransport.Tcp"/>).</summary>
+    /// <summary>The library's consensus protocol (<c>RaftTransport.Tcp</c>).</summary>
     Consensus = 1,
 
     /// <summary>Our requests between nodes: identity, forwarded proposals, read index.</summary>

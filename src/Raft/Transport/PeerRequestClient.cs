@@ -103,11 +103,11 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return index < 0 ? null : index;
     }
 
-    /// <summary>See <see cref="FeedSource.StandingAsync"/>.</summary>
+    /// <summary>See <c>FeedSource.StandingAsync</c>.</summary>
     public async Task<Standing> StandingAsync(EndPoint peer, EndPoint self, CancellationToken cancellation)
         => Standing.Decode(await AskAsync(peer, RequestOf(RequestKind.Standing, self).ToArray(), cancellation));
 
-    /// <summary>See <see cref="FeedSource.ReadAsync"/>.</summary>
+    /// <summary>See <c>FeedSource.ReadAsync</c>.</summary>
     public async Task<FeedAnswer> FeedAsync(EndPoint leader, EndPoint self, long index, long term, bool mayHold, CancellationToken cancellation)
     {
         var request = RequestOf(RequestKind.Feed, self);
@@ -127,7 +127,7 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         await AskAsync(peer, request.ToArray(), cancellation);
     }
 
-    /// <summary>See <see cref="RaftNode.RequestVoteChangeAsync"/>.</summary>
+    /// <summary>See <c>RaftNode.RequestVoteChangeAsync</c>.</summary>
     public async Task<string?> ChangeVoteAsync(EndPoint leader, EndPoint self, bool votes, CancellationToken cancellation)
     {
         var request = RequestOf(RequestKind.ChangeVote, self);

@@ -61,6 +61,8 @@ internal sealed record NodeFacts(
     string WantedTransport,
     LogFacts? Log = null)
 {
+    private const string FirstTransport = "tcp";
+
     public byte[] Encode()
     {
         var writer = new ByteWriter();
@@ -114,7 +116,7 @@ internal sealed record NodeFacts(
         }
 
         // A node of an earlier version says nothing about it and knows one only.
-        var (transport, wanted) = reader.Remaining > 0 ? (reader.Text(), reader.Text()) : (RaftTransport.Tcp.Name, RaftTransport.Tcp.Name);
+        var (transport, wanted) = reader.Remaining > 0 ? (reader.Text(), reader.Text()) : (FirstTransport, FirstTransport);
         return new NodeFacts(
             self, identity, incarnation, hasLog, initial, members, formation.ToImmutable(), leader, metadata.ToImmutable(), transport, wanted,
             reader.Remaining > 0 ? LogFacts.Read(ref reader) : null);

@@ -160,8 +160,8 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         await File.WriteAllTextAsync(program, $"#!/bin/bash\n(cd / && exec sleep 3600) &\necho $! >{told}.new\nmv {told}.new {told}\nwait\n");
         File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         await Wait.UntilAsync("the guard", () => guarded.Keeper.Pid is not null);
-        using var controller = new InstanceController(
-            guarded.Instance.Settings.DataDir, program, guarded.Instance.Controller.LogFile, NullLogger<InstanceController>.Instance, guarded.Keeper);
+        using var controller = guarded.Keeper.CreateController(
+            guarded.Instance.Settings.DataDir, program, guarded.Instance.Controller.LogFile, NullLogger<InstanceController>.Instance);
         Postmaster server = Assert.IsType<LaunchResult.Launched>(controller.Launch(new(LaunchMode.Primary, Epoch, []))).Postmaster;
         await Wait.UntilAsync("its child", () => File.Exists(told));
         int child = int.Parse((await File.ReadAllTextAsync(told)).Trim(), System.Globalization.CultureInfo.InvariantCulture);

@@ -381,7 +381,7 @@ public sealed class ProvisioningTests
                 + $"'{arguments}.new'; mv '{arguments}.new' '{arguments}'\n");
         File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         PostgresSettings settings = a.Settings with { Callbacks = new() { OnStart = script, OnRoleChange = script } };
-        Callbacks callbacks = new(NullLogger<Callbacks>.Instance);
+        Callbacks callbacks = new(NullLoggerFactory.Instance);
         callbacks.Run(settings, new(CallbackAction.OnStart, CallbackRole.Replica));
         await UntilAsync(() => File.Exists(sleeper));
         int pid = int.Parse(await File.ReadAllTextAsync(sleeper));

@@ -28,7 +28,7 @@ public sealed class GroupAccessTests : IDisposable
     public void Every_file_of_the_agent_among_them_can_be_read_too()
     {
         string data = Make("data", Open);
-        Assert.Equal(User, DataDirectory.ModeOfFiles(data));
+        Assert.Equal(User, DataFileMode.Of(data));
         DataDirectory.OpenAsCopied(data);
 
         PostgresSettings settings = new()

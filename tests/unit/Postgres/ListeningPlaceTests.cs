@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Xunit;
@@ -19,7 +20,7 @@ public sealed class ListeningPlaceTests
     {
         PostgresSettings settings = Configured with { UseUnixSocket = usesSocket };
         string commandLine = $"/bin/postgres \"-D\" \"/data\" {options}\n";
-        return LocalServer.LocalAddress(ListeningPlace.Of(settings, PostmasterPidFile.Parse(pidFile)!, commandLine)).ToString();
+        return ConfiguredAddress.Of(ListeningPlace.Of(settings, PostmasterPidFile.Parse(pidFile)!, commandLine)).ToString();
     }
 
     [Theory]

@@ -16,6 +16,9 @@ namespace Patroni.Raft.Postgres.Guard.Client;
 /// </summary>
 public sealed partial class GuardKeeper : ILauncher, IDisposable
 {
+    /// <summary>The released name of its logger, which <c>log.loggers</c> and log filters match.</summary>
+    public const string LoggerName = "Patroni.Raft.Postgres.Guard.Client.GuardKeeper";
+
     private static readonly TimeSpan HelloLimit = TimeSpan.FromSeconds(5), StartLimit = TimeSpan.FromSeconds(20), InheritLimit = TimeSpan.FromSeconds(3),
         PingInterval = TimeSpan.FromSeconds(2), PingLimit = TimeSpan.FromSeconds(5), TellLimit = TimeSpan.FromSeconds(1), OrderLimit = TimeSpan.FromSeconds(60),
         ConnectPause = TimeSpan.FromMilliseconds(5),
@@ -41,13 +44,17 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
     /// <param name="command">How to start a guard.</param>
     /// <param name="logger">Log.</param>
     /// <param name="version">This build; null for the program's own.</param>
-    public GuardKeeper(string dataDir, GuardCommand command, ILogger<GuardKeeper> logger, string? version = null)
+    public GuardKeeper(string dataDir, GuardCommand command, ILogger logger, string? version = null)
     {
         files = new(dataDir);
         this.command = command;
         this.version = version ?? GuardProgram.Version;
         log = logger;
     }
+
+    /// <summary>Makes a controller whose PostgreSQL is launched and promoted by this guard.</summary>
+    public InstanceController CreateController(string dataDir, string serverBinary, string logFile, ILogger<InstanceController> logger) =>
+        new(dataDir, serverBinary, logFile, logger, this);
 
     /// <summary>Raised when the guard came, went, or fenced.</summary>
     public event Action? Changed;
