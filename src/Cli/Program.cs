@@ -3,9 +3,9 @@ using Patroni.Raft.Cli;
 using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
-using Patroni.Raft.Postgres.Addresses;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Server;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;

@@ -15,13 +15,15 @@ public sealed class ArchitectureTests
     private static readonly (string Folder, string Assembly, string[] Below)[] Layers =
     [
         ("StateMachine", "Patroni.Raft.StateMachine", []),
-        ("Raft", "Patroni.Raft.Raft", ["StateMachine"]),
-        ("Raft.Http", "Patroni.Raft.Raft.Http", ["StateMachine", "Raft"]),
-        ("Postgres", "Patroni.Raft.Postgres", ["StateMachine"]),
-        ("Agent", "Patroni.Raft.Agent", ["StateMachine", "Raft", "Postgres"]),
-        ("Api", "Patroni.Raft.Api", ["StateMachine", "Raft", "Postgres", "Agent"]),
+        ("Linux", "Patroni.Raft.Linux", []),
+        ("Raft", "Patroni.Raft.Raft", ["Linux"]),
+        ("Raft.Http", "Patroni.Raft.Raft.Http", ["Linux", "Raft"]),
+        ("Postgres", "Patroni.Raft.Postgres", ["StateMachine", "Linux"]),
+        ("Guard", "Patroni.Raft.Guard", ["StateMachine", "Linux", "Postgres"]),
+        ("Agent", "Patroni.Raft.Agent", ["StateMachine", "Linux", "Raft", "Postgres", "Guard"]),
+        ("Api", "Patroni.Raft.Api", ["StateMachine", "Linux", "Raft", "Postgres", "Guard", "Agent"]),
         // Where a node is put together: nobody else can tell which transport runs.
-        ("Cli", "patroni-raft", ["StateMachine", "Raft", "Raft.Http", "Postgres", "Agent", "Api"]),
+        ("Cli", "patroni-raft", ["StateMachine", "Linux", "Raft", "Raft.Http", "Postgres", "Guard", "Agent", "Api"]),
     ];
 
     /// <summary>Libraries and the only layer that may name them: the others speak to them through it.</summary>
@@ -86,6 +88,12 @@ public sealed class ArchitectureTests
             Layers.Select(static layer => layer.Folder).Order(),
             Directory.GetFiles(Path.Combine(RepositoryFiles.Root, "src"), "*.csproj", SearchOption.AllDirectories)
                 .Select(static path => Path.GetFileName(Path.GetDirectoryName(path)!)).Order());
+
+    [Fact]
+    public void Only_the_Linux_project_imports_native_functions() =>
+        Assert.Empty(Sources()
+            .Where(static file => !file.Path.StartsWith("src/Linux/", StringComparison.Ordinal) && Regex.IsMatch(file.Text, @"\[(Library|Dll)Import\("))
+            .Select(static file => file.Path));
 
     [Fact]
     public void The_core_uses_nothing_that_reads_the_world() =>
@@ -165,6 +173,12 @@ public sealed class ArchitectureTests
         Assert.NotEmpty(named);
         Assert.All(named, static file => Assert.True(File.Exists(Path.Combine(RepositoryFiles.Root, file)), $"docs/architecture.md names {file}"));
     }
+
+    private static IEnumerable<(string Path, string Text)> Sources() =>
+        Directory.GetFiles(Path.Combine(RepositoryFiles.Root, "src"), "*.cs", SearchOption.AllDirectories)
+            .Select(static path => Path.GetRelativePath(RepositoryFiles.Root, path))
+            .Where(static path => !path.Contains("/obj/"))
+            .Select(static path => (path, File.ReadAllText(Path.Combine(RepositoryFiles.Root, path))));
 
     private static IEnumerable<string> BannedSymbols() =>
         File.ReadLines(Path.Combine(RepositoryFiles.Root, "src", "StateMachine", "BannedSymbols.txt")).Where(static line => line.Length > 0);

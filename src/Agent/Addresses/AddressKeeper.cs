@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Addresses;
-using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,6 +1,6 @@
 using System.Text;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;

@@ -1,8 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Agent.Configuration;
 

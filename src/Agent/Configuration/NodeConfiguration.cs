@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;

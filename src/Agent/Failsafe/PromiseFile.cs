@@ -1,8 +1,7 @@
 using System.Globalization;
 using System.IO.Hashing;
 using System.Text;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;

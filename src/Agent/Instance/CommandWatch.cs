@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 
 namespace Patroni.Raft.Agent.Instance;

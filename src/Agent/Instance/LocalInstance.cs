@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

@@ -1,4 +1,5 @@
 using System.Net;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Stalls;

@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;

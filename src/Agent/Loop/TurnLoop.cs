@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Agent.Loop;
 

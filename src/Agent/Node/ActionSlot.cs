@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Values;

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Raft.Transport;
 using Patroni.Raft.StateMachine.State;

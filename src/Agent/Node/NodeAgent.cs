@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;

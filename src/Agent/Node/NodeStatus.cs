@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;

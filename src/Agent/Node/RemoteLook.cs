@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

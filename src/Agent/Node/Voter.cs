@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;

@@ -3,7 +3,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;

@@ -4,7 +4,6 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Poolers;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Poolers;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;

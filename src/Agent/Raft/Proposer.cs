@@ -3,7 +3,7 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;

@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;

@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Migration;
-using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;

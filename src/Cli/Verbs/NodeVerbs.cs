@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Node;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 

@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

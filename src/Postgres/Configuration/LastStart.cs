@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Directories;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;

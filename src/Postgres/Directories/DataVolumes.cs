@@ -1,3 +1,5 @@
+using Patroni.Raft.Linux;
+
 namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>

@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Directories;
 

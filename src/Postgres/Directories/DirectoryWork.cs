@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

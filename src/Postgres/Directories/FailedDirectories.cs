@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Directories;
 

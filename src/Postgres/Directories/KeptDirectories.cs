@@ -1,3 +1,4 @@
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Postgres.Directories;

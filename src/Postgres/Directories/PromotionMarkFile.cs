@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;

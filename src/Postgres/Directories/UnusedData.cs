@@ -1,3 +1,4 @@
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;

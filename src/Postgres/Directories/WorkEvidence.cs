@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Directories;
 

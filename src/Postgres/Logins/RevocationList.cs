@@ -1,7 +1,7 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Logins;
 

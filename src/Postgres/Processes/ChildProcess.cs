@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Provisioning;
 
 namespace Patroni.Raft.Postgres.Processes;

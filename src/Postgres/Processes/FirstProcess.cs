@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

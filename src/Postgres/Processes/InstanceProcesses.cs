@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

@@ -1,3 +1,5 @@
+using Patroni.Raft.Linux;
+
 namespace Patroni.Raft.Postgres.Processes;
 
 /// <summary>Checks the system calls with which the agent watches processes. Distributions backport them to older versions.</summary>

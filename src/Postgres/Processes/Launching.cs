@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,3 +1,4 @@
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;

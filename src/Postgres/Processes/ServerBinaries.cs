@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

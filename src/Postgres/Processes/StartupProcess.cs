@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

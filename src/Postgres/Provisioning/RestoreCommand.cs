@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Provisioning;

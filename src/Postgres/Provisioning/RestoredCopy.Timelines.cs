@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;

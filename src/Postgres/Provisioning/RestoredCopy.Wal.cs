@@ -1,5 +1,4 @@
-using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Postgres.Provisioning;

@@ -1,7 +1,7 @@
 using System.Text;
 using Npgsql;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Provisioning;

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using Npgsql;
 using Npgsql.Replication;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Values;
@@ -213,7 +214,7 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     {
         // The file is written before recovery ends (StartupXLOG, writeTimeLineHistory).
         string path = Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(timeline));
-        TimelineHistory? history = Directories.DurableFile.ReadOrNull(path) is { } text ? TimelineHistory.Parse(timeline, text) : null;
+        TimelineHistory? history = DurableFile.ReadOrNull(path) is { } text ? TimelineHistory.Parse(timeline, text) : null;
         return history is { Ancestors: [.., var last] } ? new(timeline, last.SwitchPoint, history, Stopwatch.GetElapsedTime(begin)) : null;
     }
 

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Status;

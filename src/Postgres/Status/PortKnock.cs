@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Npgsql;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Stalls;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Status;
 

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft.Log;
 using Patroni.Raft.Raft.Storage;
 

@@ -1,4 +1,5 @@
 using Microsoft.Win32.SafeHandles;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Raft.Storage;
 

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
+using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Guard.Protocol;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Xunit;
 using Xunit.Abstractions;

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.Postgres.Poolers;
 using Xunit;
-using AdminConsole = Patroni.Raft.Postgres.Poolers.PgBouncer;
+using AdminConsole = Patroni.Raft.Agent.Poolers.PgBouncer;
 using PgBouncer = Patroni.Raft.IntegrationTests.Cluster.Harness.PgBouncer;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;

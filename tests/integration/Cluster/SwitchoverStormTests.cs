@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 using Xunit.Abstractions;
@@ -48,7 +49,7 @@ public sealed class SwitchoverStormTests(ITestOutputHelper output)
             }
             seen = (long)told["last_id"]!;
             foreach (TestNode node in cluster.DataNodes)
-                Assert.False(File.Exists(new Patroni.Raft.Postgres.Guard.Protocol.GuardFiles(node.DataDirectory).Report),
+                Assert.False(File.Exists(new GuardFiles(node.DataDirectory).Report),
                     $"switchover {round}: the guard of {node.Name} fenced");
             if (moved && (round % 10 == 0 || round == rounds)) output.WriteLine($"{round} switchovers without a fence; {failed} more did not move the primary");
             if (Environment.GetEnvironmentVariable("SWITCHOVERS_REPORT") is { Length: > 0 } report)

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Npgsql;
+using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.Postgres.Guard.Protocol;
 using Xunit;
 using Xunit.Abstractions;
 

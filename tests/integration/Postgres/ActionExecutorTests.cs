@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
 
@@ -23,12 +24,12 @@ internal sealed class Crowd : IDisposable
     private Crowd BecomeZombies(int count)
     {
         using var table = new Patroni.Raft.Postgres.Processes.ProcessTable();
-        using var found = new Patroni.Raft.Postgres.Processes.PidSet(8192);
+        using var found = new PidSet(8192);
         if (!SpinWait.SpinUntil(() => table.RunsServer(parent.Id, out _) == 0 && File.ReadAllText($"/proc/{parent.Id}/comm").Trim() == "sleep",
             TimeSpan.FromSeconds(60)))
             throw new InvalidOperationException("the crowd's parent did not change");
         if (table.Family(parent.Id, found) != 0 || found.Count < count) throw new InvalidOperationException($"{found.Count} of {count} gathered");
-        for (int i = 0; i < found.Count; i++) _ = Patroni.Raft.Postgres.Processes.Libc.Kill(found[i], Patroni.Raft.Postgres.Processes.Libc.SigKill);
+        for (int i = 0; i < found.Count; i++) _ = Libc.Kill(found[i], Libc.SigKill);
         return this;
     }
 
@@ -43,7 +44,7 @@ internal sealed class Crowd : IDisposable
     public void Dispose()
     {
         // Its session is its own: everything in its process group.
-        _ = Patroni.Raft.Postgres.Processes.Libc.Kill(-parent.Id, Patroni.Raft.Postgres.Processes.Libc.SigKill);
+        _ = Libc.Kill(-parent.Id, Libc.SigKill);
         parent.WaitForExit();
         parent.Dispose();
     }

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.State;
 using Xunit;

@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
-using Patroni.Raft.Postgres.Guard.Server;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;

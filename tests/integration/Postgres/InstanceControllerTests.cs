@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Npgsql;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Xunit;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.Tests.Shared;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

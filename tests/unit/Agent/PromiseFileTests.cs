@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using System.Text;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

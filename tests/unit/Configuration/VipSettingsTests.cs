@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;

@@ -1,5 +1,5 @@
 using System.Net;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Xunit;
 

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Xunit;
 

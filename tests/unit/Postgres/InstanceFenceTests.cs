@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Xunit;
 

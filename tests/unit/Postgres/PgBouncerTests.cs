@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Poolers;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,8 +1,8 @@
 using System.Net;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.Raft.Log;
-using Patroni.Raft.Raft.Storage;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;

@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
+using LifecycleGuard = Patroni.Raft.StateMachine.Lifecycle.Guard;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
@@ -163,7 +164,7 @@ public sealed class LifecycleDocumentTests
         foreach (var row in rows) text.Append($"| {row.From} | {row.Trigger} | {row.To} | `{row.Rule}` | {row.Reason} |\n");
     }
 
-    private static void Append<TTrigger>(StringBuilder text, IReadOnlyDictionary<TTrigger, ImmutableArray<Guard>> guards)
+    private static void Append<TTrigger>(StringBuilder text, IReadOnlyDictionary<TTrigger, ImmutableArray<LifecycleGuard>> guards)
         where TTrigger : struct, Enum
     {
         text.Append("\nPreconditions, in the order in which they are checked:\n\n");

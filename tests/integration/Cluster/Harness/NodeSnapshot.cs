@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Guard.Protocol;
+using Patroni.Raft.Guard.Protocol;
 
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using Patroni.Raft.Postgres.Guard.Protocol;
+using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Raft;
 using Xunit;
 

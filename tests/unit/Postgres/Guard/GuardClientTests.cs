@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Guard.Client;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres.Guard;

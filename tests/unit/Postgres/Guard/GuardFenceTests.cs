@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Guard.Protocol;
-using Patroni.Raft.Postgres.Guard.Server;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

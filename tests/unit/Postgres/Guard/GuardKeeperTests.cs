@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres.Guard;

@@ -1,9 +1,9 @@
 using System.Diagnostics;
-using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

@@ -1,0 +1,78 @@
+using System.Net.Sockets;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
+
+namespace Patroni.Raft.Agent.Poolers;
+
+/// <summary>What is at an address that leads to a PostgreSQL.</summary>
+public enum RouteAnswer
+{
+    /// <summary>A PostgreSQL.</summary>
+    Answers,
+    /// <summary>Somebody who takes the connection and has no PostgreSQL to pass it on to, as a load balancer without a primary.</summary>
+    Closes,
+    /// <summary>Somebody who takes the connection and says nothing in time, as a load balancer that tries a primary which is gone.</summary>
+    Silent,
+    /// <summary>Nobody who can be reached from here.</summary>
+    Unreachable,
+}
+
+/// <summary>
+/// Looks whether a PostgreSQL answers at an address, without logging in: it is asked whether it speaks TLS, which it answers to everybody and does not log.
+/// </summary>
+public static class Route
+{
+    private static ReadOnlySpan<byte> SslRequest => [0, 0, 0, 8, 4, 210, 22, 47];
+
+    /// <summary>Looks.</summary>
+    /// <param name="address">Where.</param>
+    /// <param name="limit">How long connection and answer may take, each.</param>
+    /// <param name="cancellation">Ends it.</param>
+    public static async Task<RouteAnswer> AskAsync(PostgresAddress address, TimeSpan limit, CancellationToken cancellation)
+    {
+        using var client = new TcpClient { NoDelay = true };
+        if (await ConnectAsync(client, address, limit, cancellation) is not null) return RouteAnswer.Unreachable;
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        patience.CancelAfter(limit);
+        try
+        {
+            NetworkStream stream = client.GetStream();
+            await stream.WriteAsync(SslRequest.ToArray(), patience.Token);
+            return await stream.ReadAsync(new byte[1], patience.Token) == 1 ? RouteAnswer.Answers : RouteAnswer.Closes;
+        }
+        catch (Exception error) when (error is IOException or SocketException)
+        {
+            return RouteAnswer.Closes;
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            return RouteAnswer.Silent;
+        }
+    }
+
+    /// <summary>Why nothing takes a connection there, or null.</summary>
+    internal static async Task<SocketError?> ConnectAsync(PostgresAddress address, TimeSpan limit, CancellationToken cancellation)
+    {
+        using var client = new TcpClient();
+        return await ConnectAsync(client, address, limit, cancellation);
+    }
+
+    private static async Task<SocketError?> ConnectAsync(TcpClient client, PostgresAddress address, TimeSpan limit, CancellationToken cancellation)
+    {
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        patience.CancelAfter(limit);
+        try
+        {
+            await client.ConnectAsync(await HostLookup.AddressesAsync(address.Host, patience.Token), address.Port, patience.Token);
+            return null;
+        }
+        catch (SocketException error)
+        {
+            return error.SocketErrorCode;
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            return SocketError.TimedOut;
+        }
+    }
+}
