@@ -19,6 +19,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Routing;
 using Patroni.Raft.Api.Ui;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Api;
 

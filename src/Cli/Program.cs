@@ -1,6 +1,7 @@
 using Patroni.Raft;
 using Patroni.Raft.Cli;
 using Patroni.Raft.Cli.Checks;
+using Patroni.Raft.Cli.Dispatch;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Guard.Client;

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Cli.Node;
 
 namespace Patroni.Raft.Cli;
 

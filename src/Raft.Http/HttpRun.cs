@@ -12,7 +12,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Patroni.Raft.Raft.Node;
-using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Raft.Http;
 

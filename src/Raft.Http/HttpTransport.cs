@@ -7,6 +7,7 @@ using DotNext.Net.Http;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Raft.Http;

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Diagnostics;
 using System.Globalization;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 
 namespace Patroni.Raft.RaftDriver;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.RaftDriver;
 using Patroni.Raft.RaftDriver.Harness;
 

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Tests.Shared;
 

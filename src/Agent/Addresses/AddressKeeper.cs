@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;

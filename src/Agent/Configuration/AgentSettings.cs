@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;

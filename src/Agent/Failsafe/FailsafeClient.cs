@@ -3,7 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -1,9 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;

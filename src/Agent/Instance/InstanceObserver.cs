@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;

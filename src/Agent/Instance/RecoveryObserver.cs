@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Agent.Node;

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;

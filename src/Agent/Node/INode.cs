@@ -1,5 +1,5 @@
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;

@@ -5,7 +5,6 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;

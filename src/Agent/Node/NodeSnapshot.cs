@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;

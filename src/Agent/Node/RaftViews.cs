@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;

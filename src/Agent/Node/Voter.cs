@@ -6,6 +6,7 @@ using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

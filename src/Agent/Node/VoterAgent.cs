@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 

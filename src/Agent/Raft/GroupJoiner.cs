@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.Agent.Raft;

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 using System.Text;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Logins;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Agent.Raft;
 

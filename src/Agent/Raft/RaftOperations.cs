@@ -1,9 +1,8 @@
 using System.Diagnostics;
 using System.Net;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.Agent.Node;
-using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;

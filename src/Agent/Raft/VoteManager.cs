@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Events;

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;

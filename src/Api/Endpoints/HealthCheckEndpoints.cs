@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.HealthChecks;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Endpoints;

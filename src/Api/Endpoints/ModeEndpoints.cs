@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;

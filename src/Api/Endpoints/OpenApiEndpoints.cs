@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Endpoints;

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent.Poolers;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Endpoints;

@@ -1,8 +1,10 @@
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Postgres.Provisioning;
 

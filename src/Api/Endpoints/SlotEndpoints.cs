@@ -1,6 +1,8 @@
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Endpoints;

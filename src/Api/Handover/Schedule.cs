@@ -1,5 +1,4 @@
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.Api.Operations;
 
 namespace Patroni.Raft.Api.Handover;
 

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Api.Hosting;
 

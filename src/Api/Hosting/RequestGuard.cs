@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Api.Http;
 
 namespace Patroni.Raft.Api.Hosting;

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Api.Hosting;
 

@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.Api.Hosting;
 

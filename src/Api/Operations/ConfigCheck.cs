@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;

@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using Patroni.Raft.Api.Endpoints;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Operations;

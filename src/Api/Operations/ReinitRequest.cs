@@ -1,6 +1,8 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;

@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Client;

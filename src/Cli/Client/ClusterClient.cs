@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 

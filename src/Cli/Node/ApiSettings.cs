@@ -1,5 +1,4 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 
 namespace Patroni.Raft.Cli.Node;

@@ -1,15 +1,18 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Telemetry;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Node;

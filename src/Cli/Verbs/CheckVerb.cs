@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Checks;
+using Patroni.Raft.Cli.Client;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
-using Patroni.Raft.Api.Operations;
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;

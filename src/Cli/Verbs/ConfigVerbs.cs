@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;

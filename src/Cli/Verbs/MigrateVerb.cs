@@ -6,7 +6,7 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Migration;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Node;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Linux.Addresses;

@@ -4,6 +4,7 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 

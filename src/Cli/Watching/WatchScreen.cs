@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Patroni.Raft.Cli.Verbs;
 using Spectre.Console;
 
 namespace Patroni.Raft.Cli.Watching;

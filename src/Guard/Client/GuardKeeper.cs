@@ -4,7 +4,7 @@ using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Linux.Addresses;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

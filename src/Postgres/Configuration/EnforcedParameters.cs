@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Configuration;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Markers;
 
 namespace Patroni.Raft.Postgres.Configuration;
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,5 +1,6 @@
 using Microsoft.Win32.SafeHandles;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Directories;

@@ -2,7 +2,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
-using Patroni.Raft.Postgres.Provisioning;
 
 namespace Patroni.Raft.Postgres.Processes;
 

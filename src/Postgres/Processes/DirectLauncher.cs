@@ -1,5 +1,5 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 
 namespace Patroni.Raft.Postgres.Processes;
 

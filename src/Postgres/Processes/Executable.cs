@@ -1,6 +1,5 @@
 using System.Text;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Provisioning;
 
 namespace Patroni.Raft.Postgres.Processes;
 

@@ -1,5 +1,4 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Provisioning;
 
 namespace Patroni.Raft.Postgres.Processes;
 

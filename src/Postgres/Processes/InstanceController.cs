@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Processes;

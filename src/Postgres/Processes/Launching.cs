@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Processes;

@@ -1,5 +1,3 @@
-using Patroni.Raft.Postgres.Provisioning;
-
 namespace Patroni.Raft.Postgres.Processes;
 
 /// <summary>Runs a user's command that is told something on its standard input.</summary>

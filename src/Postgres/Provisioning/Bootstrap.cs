@@ -7,6 +7,7 @@ using Npgsql;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;

@@ -3,6 +3,7 @@ using System.Globalization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;

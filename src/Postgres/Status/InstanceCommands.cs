@@ -5,7 +5,6 @@ using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Npgsql;
-using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,5 +1,3 @@
-using Patroni.Raft.Raft.Transport;
-
 namespace Patroni.Raft.Raft.Node;
 
 /// <summary>

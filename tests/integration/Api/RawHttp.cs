@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.IntegrationTests.Api;
 

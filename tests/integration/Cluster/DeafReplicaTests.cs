@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.IntegrationTests.Postgres;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;

@@ -1,5 +1,5 @@
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;

@@ -1,7 +1,9 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.UnitTests;
 using Xunit;

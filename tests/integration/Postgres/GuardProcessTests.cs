@@ -4,7 +4,9 @@ using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -538,7 +540,7 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         public static GuardKeeper KeeperOf(string dataDir, string? version = null)
         {
             string[] product = Product.Executable;
-            return new(dataDir, new(Patroni.Raft.Postgres.Provisioning.ShellWords.Resolve(product[0]), [.. product[1..]]),
+            return new(dataDir, new(ShellWords.Resolve(product[0]), [.. product[1..]]),
                 NullLogger<GuardKeeper>.Instance, version);
         }
 

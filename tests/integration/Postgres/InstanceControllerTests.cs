@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Npgsql;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;

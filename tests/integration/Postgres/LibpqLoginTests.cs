@@ -11,7 +11,6 @@ using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Logins;
-using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Xunit;
 

@@ -1,4 +1,5 @@
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;

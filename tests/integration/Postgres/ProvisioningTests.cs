@@ -4,6 +4,7 @@ using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;

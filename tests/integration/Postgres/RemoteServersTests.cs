@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;

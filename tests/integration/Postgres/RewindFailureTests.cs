@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Xunit;

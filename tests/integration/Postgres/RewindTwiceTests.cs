@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

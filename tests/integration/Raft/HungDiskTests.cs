@@ -1,6 +1,6 @@
 using System.Text;
 using DotNext.Net.Cluster;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.Raft.Transport;
 using Patroni.Raft.RaftDriver.Harness;
 using Xunit;

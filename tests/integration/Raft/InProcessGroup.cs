@@ -3,6 +3,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.RaftDriver;
 using Patroni.Raft.RaftDriver.Harness;
 using Patroni.Raft.UnitTests.Raft;

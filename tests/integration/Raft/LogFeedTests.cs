@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.UnitTests.Raft;
 using Xunit;
 

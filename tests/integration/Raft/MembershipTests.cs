@@ -1,3 +1,4 @@
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.RaftDriver.Harness;
 using Xunit;
 
@@ -171,8 +172,8 @@ public sealed class MembershipTests
         }
 
         await Assert.ThrowsAsync<Patroni.Raft.Raft.RaftStartException>(
-            () => Patroni.Raft.Raft.ForceNewCluster.RunAsync(group.DataOf(0), Patroni.Raft.Raft.RaftAddress.Parse("127.0.0.1:9")));
-        Assert.Equal(2, await Patroni.Raft.Raft.ForceNewCluster.RunAsync(group.DataOf(0), Patroni.Raft.Raft.RaftAddress.Parse(group.Addresses[0])));
+            () => ForceNewCluster.RunAsync(group.DataOf(0), Patroni.Raft.Raft.RaftAddress.Parse("127.0.0.1:9")));
+        Assert.Equal(2, await ForceNewCluster.RunAsync(group.DataOf(0), Patroni.Raft.Raft.RaftAddress.Parse(group.Addresses[0])));
         await group.RestartAsync(0);
         Assert.Equal(0, await group.LeaderAsync());
         Assert.Equal("ok 100", await group[0].AskAsync("b", "10000"));

@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;

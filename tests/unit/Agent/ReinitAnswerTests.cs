@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.StateMachine.Decisions;
 using Xunit;

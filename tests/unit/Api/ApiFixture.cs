@@ -3,7 +3,8 @@ using System.Net.Sockets;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Api;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Raft.Security;
 
 namespace Patroni.Raft.UnitTests.Api;
 

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Patroni.Raft.Api.Ui;
+using Patroni.Raft.Api.Documents;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 using Xunit;

@@ -3,7 +3,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;

@@ -1,6 +1,8 @@
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
@@ -39,7 +41,7 @@ internal sealed class InMemoryNode : INode
     public bool Turns { get; set; } = true;
 
     /// <summary>What the nodes of the cluster share.</summary>
-    public static NodeKey SharedKey { get; } = Patroni.Raft.Raft.NodeKey.Of(RaftSecurity.Password("the secret of the nodes", "lab"))!;
+    public static NodeKey SharedKey { get; } = NodeKey.Of(RaftSecurity.Password("the secret of the nodes", "lab"))!;
 
     public NodeKey? NodeKey { get; set; } = SharedKey;
 

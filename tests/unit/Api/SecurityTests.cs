@@ -8,7 +8,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
-using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;

@@ -1,8 +1,8 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
-using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;

@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Dispatch;
+using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
 using Xunit;
 using Command = System.CommandLine.Command;

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Api;
+using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
 

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Dispatch;
 using Patroni.Raft.Cli.Parsing;
 
 namespace Patroni.Raft.UnitTests.Cli;

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Dispatch;
 using Patroni.Raft.Cli.Parsing;
 
 namespace Patroni.Raft.UnitTests.Cli;

@@ -1,5 +1,7 @@
 using System.CommandLine;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Dispatch;
+using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
 using Xunit;
 using Command = System.CommandLine.Command;

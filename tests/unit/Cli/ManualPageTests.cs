@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Cli;
+using Patroni.Raft.Cli.Dispatch;
 using Patroni.Raft.Cli.Parsing;
 using Xunit;
 using Command = System.CommandLine.Command;

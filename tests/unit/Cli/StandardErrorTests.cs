@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Cli.Node;
+using Patroni.Raft.Cli;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;

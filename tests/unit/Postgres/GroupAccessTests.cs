@@ -1,7 +1,7 @@
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

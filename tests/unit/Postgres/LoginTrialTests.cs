@@ -1,6 +1,5 @@
 using Npgsql;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Xunit;
 

@@ -1,5 +1,7 @@
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;

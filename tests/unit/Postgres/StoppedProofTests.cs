@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;

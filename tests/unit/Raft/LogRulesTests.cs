@@ -2,6 +2,7 @@ using DotNext.IO.Log;
 using DotNext.Net.Cluster.Consensus.Raft;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Log;
+using Patroni.Raft.Raft.Node;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;

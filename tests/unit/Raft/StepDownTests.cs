@@ -1,7 +1,7 @@
 using System.Net;
 using System.Reflection;
 using DotNext.Net.Cluster.Consensus.Raft.Extensions;
-using Patroni.Raft.Raft.Transport;
+using Patroni.Raft.Raft.Node;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Raft;

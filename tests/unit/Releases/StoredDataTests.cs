@@ -6,6 +6,7 @@ using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.ReleaseInspector;

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster.Harness;

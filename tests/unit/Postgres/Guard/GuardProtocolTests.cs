@@ -3,6 +3,7 @@ using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Decisions;

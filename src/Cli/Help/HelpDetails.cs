@@ -1,0 +1,38 @@
+using System.CommandLine;
+
+namespace Patroni.Raft.Cli.Help;
+
+/// <summary>The second paragraph of a command's help and of its section in the man page.</summary>
+internal static class HelpDetails
+{
+    /// <summary>The paragraph, or <c>null</c> if the description is enough.</summary>
+    public static string? Of(Command command) => command.Name switch
+    {
+        "run" => "SIGHUP reloads the configuration. SIGTERM stops PostgreSQL and releases the lease.",
+        "witness" => "With a witness, a cluster of two PostgreSQL nodes survives the loss of one node.",
+        "migrate" => "--check reports how each setting is migrated, and exits with 1 if a setting must be corrected. "
+            + "Patroni's file is not changed.",
+        "bash" => "To enable completion, run: source <(patroni-raft completion bash)",
+        "zsh" => "To enable completion, run after compinit: source <(patroni-raft completion zsh)",
+        "fish" => "To enable completion, run: patroni-raft completion fish | source",
+        "watch" => "The view shows the members, replication lag, lease, quorum and latest events. "
+            + "Without a terminal, use 'list --watch 2' or 'events --follow'.",
+        "check" => "UNKNOWN means that the check could not run or that the arguments are invalid. "
+            + "-c names the configuration file, not the critical threshold.",
+        "explain" => "The output shows the cause, the candidates, the duration of each phase and the possible data loss. "
+            + "Times are in UTC and come from the clocks of the reporting nodes.",
+        "events" => "Each line shows the time, the event number, the event and the rule id. The newest 1,000 events are kept.",
+        "slots" => "--drop is refused if the slot is in use, or if the cluster would create the slot again.",
+        "on" => "The command is refused for the leader. Run 'switchover' first.",
+        "fence" => "The fence survives restarts of the agent and the host. Fencing the leader causes a failover. "
+            + "The exit code is 1 if the member has not yet confirmed that PostgreSQL stopped.",
+        "members" => "'Last seen' is the time since the Raft leader last had contact with the voter.",
+        "expire" => "If PostgreSQL is still running on that node, this command causes split brain. "
+            + "The command is refused if the leader is reporting, or if the lease will expire normally.",
+        "force-new-cluster" => "Raft log entries that only the other voters have are lost. Stop all agents first. "
+            + "Empty raft.data_dir on each other node before that node joins again.",
+        "restore" => "--to, --to-name and --latest restore a separate copy while the cluster keeps running. "
+            + "Inspect the copy, then use --accept or --cancel. Without options, the command shows the state of the copy.",
+        _ => null,
+    };
+}

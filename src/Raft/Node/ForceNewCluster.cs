@@ -1,0 +1,77 @@
+using System.Net;
+using DotNext.Net.Cluster;
+using Patroni.Raft.Raft.Identity;
+using Patroni.Raft.Raft.Log;
+using Patroni.Raft.Raft.NonVoters;
+
+namespace Patroni.Raft.Raft.Node;
+
+/// <summary>
+/// The way out of a lost quorum: offline, one surviving node becomes the only member of a new generation of the group. What the lost nodes
+/// had acknowledged and this one had not received is gone; the others must be emptied and joined again.
+/// </summary>
+public static class ForceNewCluster
+{
+    /// <summary>Rewrites the member list of a stopped node to itself and raises the generation.</summary>
+    /// <param name="dataDirectory">The node's Raft directory.</param>
+    /// <param name="self">Its advertised address.</param>
+    /// <returns>The new generation.</returns>
+    /// <exception cref="RaftStartException">In use, damaged, or not a member's directory.</exception>
+    public static async Task<long> RunAsync(string dataDirectory, EndPoint self)
+    {
+        // Not made by looking: a directory that root made in the wrong place would keep an agent out later.
+        if (!Directory.Exists(dataDirectory))
+        {
+            throw NoLog(dataDirectory);
+        }
+
+        using var directory = NodeDirectory.Open(dataDirectory);
+        try
+        {
+            return await RewriteAsync(directory, self);
+        }
+        finally
+        {
+            directory.ReturnToOwner();
+        }
+    }
+
+    private static async Task<long> RewriteAsync(NodeDirectory directory, EndPoint self)
+    {
+        if (directory.ReadMeta(self) is not { HasLog: true } meta)
+        {
+            throw NoLog(directory.Files.Path);
+        }
+
+        var identity = meta.Identity.IsKnown
+            ? meta.Identity with { Generation = meta.Identity.Generation + 1 }
+            : new GroupIdentity(Guid.NewGuid(), 1);
+        var member = ClusterMemberId.FromEndPoint(self);
+        try
+        {
+            // The member list comes last: without it in the log, a crash before leaves the old group.
+            await using var store = LogStore.Open(directory.Files, new LogStoreOptions(), member);
+            await store.OpenTermAsync();
+            var term = store.Term.Term;
+            await store.AppendOwnAsync(new LogEntry(term, EntryKind.Identity, identity.Encode()));
+            await store.AppendOwnAsync(new LogEntry(term, EntryKind.Configuration, new GroupConfiguration([self]).Encoded));
+        }
+        catch (LogDamagedException e)
+        {
+            throw new RaftStartException(RaftStartFailure.LogDamaged, e.Message, e);
+        }
+
+        // The mark may lie beyond the end of this log, and would then hide the new member list.
+        if (directory.Files.Exists(NonVoterMark.FileName))
+        {
+            NonVoterMark.Requested.Save(directory.Files);
+        }
+
+        (meta with { Identity = identity }).Write(directory.Files);
+        return identity.Generation;
+    }
+
+    private static RaftStartException NoLog(string dataDirectory) =>
+        new(RaftStartFailure.DirectoryLost, $"{dataDirectory} contains no Raft log. Check raft.data_dir, or run the "
+            + "command on a node that still has its Raft log.");
+}
