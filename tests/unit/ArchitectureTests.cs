@@ -90,6 +90,32 @@ public sealed class ArchitectureTests
                 .Select(static path => Path.GetFileName(Path.GetDirectoryName(path)!)).Order());
 
     [Fact]
+    public void No_namespace_depends_on_itself_through_others()
+    {
+        NamespaceGraph graph = new(Sources());
+        Assert.All(Layers, layer => Assert.Contains(graph.Namespaces, name => name.StartsWith($"Patroni.Raft.{layer.Folder}", StringComparison.Ordinal)));
+        string[] cycles = [.. graph.Cycles()];
+        Assert.True(cycles.Length == 0, $"Namespaces form cycles. Move the types that cause them.\n\n{string.Join("\n\n", cycles)}");
+    }
+
+    [Theory]
+    [InlineData("using P.A;", "", true)]
+    [InlineData("using static P.A.First;", "", true)]
+    [InlineData("using Alias = P.A.First;", "", true)]
+    [InlineData("", "P.A.First field;", true)]
+    [InlineData("", "First field;", true)]
+    [InlineData("", "string text = \"First\"; // First", false)]
+    public void A_cycle_is_reported_with_a_file_for_each_dependency(string directive, string member, bool isCycle)
+    {
+        NamespaceGraph graph = new([
+            ("a.cs", "using P.B;\nnamespace P.A;\npublic sealed record First;"),
+            ("b.cs", "using P.A.C;\nnamespace P.B;\nclass Second;"),
+            ("c.cs", $"{directive}\nnamespace P.A.C;\nclass Third\n{{\n    {member}\n}}"),
+        ]);
+        Assert.Equal(isCycle ? ["P.A -> P.B (a.cs)\nP.B -> P.A.C (b.cs)\nP.A.C -> P.A (c.cs)"] : [], graph.Cycles());
+    }
+
+    [Fact]
     public void Only_the_Linux_project_imports_native_functions() =>
         Assert.Empty(Sources()
             .Where(static file => !file.Path.StartsWith("src/Linux/", StringComparison.Ordinal) && Regex.IsMatch(file.Text, @"\[(Library|Dll)Import\("))
