@@ -18,22 +18,28 @@ public sealed class NodeKey
     /// <summary>Header of requests: the nonce, a colon, and the signature in hexadecimal digits.</summary>
     public const string SignatureHeader = "Raft-Signature";
 
-    private readonly byte[] key;
+    /// <summary>One key for each password. Clients keep this object, so a reload replaces the keys in it.</summary>
+    private volatile byte[][] keys = [];
 
-    private NodeKey(byte[] key) => this.key = key;
+    private NodeKey(RaftSecurity.SharedPassword passwords) => Use(passwords);
+
+    /// <summary>The number of passwords: 1, or 2 during a password change.</summary>
+    internal int Count => keys.Length;
 
     /// <summary>The key of a password; null for the other kinds of security, which share no secret.</summary>
-    public static NodeKey? Of(RaftSecurity security) => security is RaftSecurity.SharedPassword password
-        ? new NodeKey(DerivedSecrets.Of(password).Derive("http request signature", 32))
-        : null;
+    public static NodeKey? Of(RaftSecurity security) => security is RaftSecurity.SharedPassword passwords ? new NodeKey(passwords) : null;
+
+    internal void Use(RaftSecurity.SharedPassword passwords)
+        => keys = [.. DerivedSecrets.Of(passwords).Select(static secrets => secrets.Derive("http request signature", 32))];
 
     /// <summary>The value of <see cref="SignatureHeader"/>.</summary>
     /// <param name="nonce">As given by the node that is asked.</param>
     /// <param name="method">HTTP method.</param>
     /// <param name="target">Path and query as they are sent.</param>
     /// <param name="body">The body; empty for none.</param>
-    public string Sign(string nonce, string method, string target, ReadOnlySpan<byte> body)
-        => $"{nonce}:{Convert.ToHexStringLower(Compute(nonce, method, target, body))}";
+    /// <param name="withSecond">Whether to sign with the second password, if there is one.</param>
+    public string Sign(string nonce, string method, string target, ReadOnlySpan<byte> body, bool withSecond = false)
+        => $"{nonce}:{Convert.ToHexStringLower(HMACSHA256.HashData(withSecond ? keys[^1] : keys[0], Signed(nonce, method, target, body)))}";
 
     /// <summary>Whether a holder of the key signed this request with this nonce; in constant time. Whether the nonce counts is another question.</summary>
     /// <param name="signature">The value of <see cref="SignatureHeader"/>.</param>
@@ -41,7 +47,15 @@ public sealed class NodeKey
     /// <param name="target">Path and query as they came.</param>
     /// <param name="body">The body; empty for none.</param>
     public bool Verify(string signature, string method, string target, ReadOnlySpan<byte> body)
-        => Split(signature) is var (nonce, proof) && CryptographicOperations.FixedTimeEquals(proof, Compute(nonce, method, target, body));
+    {
+        if (Split(signature) is not var (nonce, proof))
+        {
+            return false;
+        }
+
+        var signed = Signed(nonce, method, target, body);
+        return keys.Any(key => CryptographicOperations.FixedTimeEquals(proof, HMACSHA256.HashData(key, signed)));
+    }
 
     /// <summary>The nonce and the proof of a signature; null when it is none.</summary>
     public static (string Nonce, byte[] Proof)? Split(string? signature)
@@ -56,7 +70,7 @@ public sealed class NodeKey
     }
 
     // Neither a nonce nor a method nor a target can hold a line break, so that no two requests give one text.
-    private byte[] Compute(string nonce, string method, string target, ReadOnlySpan<byte> body)
-        => HMACSHA256.HashData(key, Encoding.UTF8.GetBytes(string.Create(
-            CultureInfo.InvariantCulture, $"patroni-raft request 1\n{nonce}\n{method}\n{target}\n{Convert.ToHexStringLower(SHA256.HashData(body))}")));
+    private static byte[] Signed(string nonce, string method, string target, ReadOnlySpan<byte> body)
+        => Encoding.UTF8.GetBytes(string.Create(
+            CultureInfo.InvariantCulture, $"patroni-raft request 1\n{nonce}\n{method}\n{target}\n{Convert.ToHexStringLower(SHA256.HashData(body))}"));
 }

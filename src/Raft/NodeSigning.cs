@@ -5,7 +5,7 @@ namespace Patroni.Raft.Raft;
 
 /// <summary>
 /// Signs requests on their way. Every answer to a signed request brings the nonce for the next one; a request without one, or with one that is too old, is
-/// refused with a nonce before anybody acted on it, and is sent once more.
+/// refused with a nonce before anybody acted on it, and is sent once more. If the first password is refused with a new nonce, the second is tried.
 /// </summary>
 /// <param name="keyOf">The key for a request; null sends it as it is.</param>
 /// <param name="inner">Sends.</param>
@@ -24,18 +24,20 @@ public sealed class NodeSigning(Func<HttpRequestMessage, NodeKey?> keyOf, HttpMe
         var node = request.RequestUri!.GetLeftPart(UriPartial.Authority);
         var body = request.Content is { } content ? await content.ReadAsByteArrayAsync(cancellation) : [];
         _ = nonces.TryRemove(node, out var nonce);
-        for (var again = false; ; again = true)
+        // Read once: after a reload in between, the last attempt uses the remaining password.
+        var retries = key.Count;
+        for (var attempt = 0; ; attempt++)
         {
             _ = request.Headers.Remove(NodeKey.SignatureHeader);
             if (nonce is not null)
             {
                 _ = request.Headers.TryAddWithoutValidation(NodeKey.SignatureHeader,
-                    key.Sign(nonce, request.Method.Method, request.RequestUri!.PathAndQuery, body));
+                    key.Sign(nonce, request.Method.Method, request.RequestUri!.PathAndQuery, body, withSecond: attempt == 2));
             }
 
             var answer = await base.SendAsync(request, cancellation);
             var next = answer.Headers.TryGetValues(NodeKey.NonceHeader, out var given) ? given.FirstOrDefault() : null;
-            if (answer.StatusCode != HttpStatusCode.Unauthorized || next is null || again)
+            if (answer.StatusCode != HttpStatusCode.Unauthorized || next is null || attempt == retries)
             {
                 if (next is not null)
                 {
@@ -45,7 +47,7 @@ public sealed class NodeSigning(Func<HttpRequestMessage, NodeKey?> keyOf, HttpMe
                 return answer;
             }
 
-            // Kept for this request: another one to the same node would take it away, and there is no third try.
+            // Kept for this request: another one to the same node would take it away, and each password has only one try.
             nonce = next;
             answer.Dispose();
         }

@@ -51,6 +51,9 @@ public sealed partial class RaftNode : IAsyncDisposable
         client = new PeerRequestClient(dialer);
         news = new CommitNews(options.ElectionTimeoutUpper, stopping.Token);
         NodeKey = NodeKey.Of(options.Security);
+        Passwords = options.Security is RaftSecurity.SharedPassword shared
+            ? new RaftPasswordManager(this, shared, tls!, with => new PeerDialer(SelfEndPoint, with, () => this.meta.Identity, new(), Wanted.BeginsWithHttp))
+            : null;
     }
 
     /// <summary>The group's id, chosen by its first leader; empty before.</summary>
@@ -64,6 +67,9 @@ public sealed partial class RaftNode : IAsyncDisposable
 
     /// <summary>Signs node-to-node HTTP; null unless the group is protected by a password.</summary>
     public NodeKey? NodeKey { get; }
+
+    /// <summary>Changes the passwords of the running node; null unless the group is protected by a password.</summary>
+    public RaftPasswordManager? Passwords { get; }
 
     /// <summary>For the REST API, when it has the address of this node's Raft port; else null.</summary>
     public SharedPort? SharedPort => listener?.Shared;

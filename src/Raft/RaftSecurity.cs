@@ -13,7 +13,8 @@ public abstract record RaftSecurity
     /// <summary>TLS 1.3 with a key pair derived from a shared password; each side pins the other's public key.</summary>
     /// <param name="Secret">The value of <c>raft.password</c>.</param>
     /// <param name="Scope">The cluster's scope, so that one password in two clusters gives two keys.</param>
-    public static RaftSecurity Password(string Secret, string Scope) => new SharedPassword(Secret, Scope);
+    /// <param name="Second">The value of <c>raft.second_password</c>, which is as good as the first.</param>
+    public static RaftSecurity Password(string Secret, string Scope, string? Second = null) => new SharedPassword(Secret, Scope, Second);
 
     /// <summary>Mutual TLS with PEM files: both sides must chain to <paramref name="caFile"/>.</summary>
     /// <param name="certificateFile">Certificate (chain) of this node.</param>
@@ -24,8 +25,11 @@ public abstract record RaftSecurity
 
     internal sealed record Open : RaftSecurity;
 
-    internal sealed record SharedPassword(string Secret, string Scope) : RaftSecurity
+    internal sealed record SharedPassword(string Secret, string Scope, string? Second) : RaftSecurity
     {
+        /// <summary>The different passwords, in the order in which they are tried.</summary>
+        public string[] All => Second is null || Second == Secret ? [Secret] : [Secret, Second];
+
         public override string ToString() => $"password of scope {Scope}";
     }
 

@@ -25,9 +25,9 @@ internal static class RaftOptionsValidator
                 + "raft.password or raft.tls.");
         }
 
-        if (options.Security is RaftSecurity.SharedPassword { Secret.Length: < 12 })
+        if (options.Security is RaftSecurity.SharedPassword passwords && WhyTooShort(passwords) is { } tooShort)
         {
-            throw Refuse("raft.password is shorter than 12 characters. Generate a password with `patroni-raft raft password`.");
+            throw Refuse(tooShort);
         }
 
         if (options.ElectionTimeoutLower < LowestElectionTimeout || options.ElectionTimeoutUpper <= options.ElectionTimeoutLower)
@@ -40,6 +40,12 @@ internal static class RaftOptionsValidator
         ImmutableArray<EndPoint> initial = options.InitialMembers.IsDefaultOrEmpty ? [options.SelfEndPoint] : [.. options.InitialMembers.Distinct()];
         return options with { InitialMembers = initial };
     }
+
+    /// <summary>The refusal of a password that is too short; null if there is none.</summary>
+    public static string? WhyTooShort(RaftSecurity.SharedPassword passwords) => passwords.All.Any(static password => password.Length < 12)
+        ? $"{(passwords.Secret.Length < 12 ? "raft.password" : "raft.second_password")} is shorter than 12 characters. "
+            + "Generate a password with `patroni-raft raft password`."
+        : null;
 
     /// <summary>Before a first formation only: later the log knows the members.</summary>
     /// <exception cref="RaftStartException">This node would form a group without itself.</exception>

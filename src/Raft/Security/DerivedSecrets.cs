@@ -29,11 +29,12 @@ internal sealed class DerivedSecrets
         master = Rfc2898DeriveBytes.Pbkdf2(password, salt, Rounds, HashAlgorithmName.SHA256, 32);
     }
 
-    public static DerivedSecrets Of(RaftSecurity.SharedPassword security)
+    /// <summary>The keys of each password, in the order of <see cref="RaftSecurity.SharedPassword.All"/>.</summary>
+    public static IEnumerable<DerivedSecrets> Of(RaftSecurity.SharedPassword security) => security.All.Select(password =>
     {
-        var key = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes($"{security.Scope.Length}\n{security.Scope}\n{security.Secret}")));
-        return Cache.GetOrAdd(key, _ => new Lazy<DerivedSecrets>(() => new DerivedSecrets(security.Secret, security.Scope))).Value;
-    }
+        var key = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes($"{security.Scope.Length}\n{security.Scope}\n{password}")));
+        return Cache.GetOrAdd(key, _ => new Lazy<DerivedSecrets>(() => new DerivedSecrets(password, security.Scope))).Value;
+    });
 
     /// <summary>The group's key pair on P-256, equal on all nodes.</summary>
     public ECDsa CreateKeyPair()

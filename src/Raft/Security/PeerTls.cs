@@ -8,12 +8,17 @@ namespace Patroni.Raft.Raft.Security;
 /// <summary>TLS 1.3 between nodes, both sides authenticated.</summary>
 internal sealed class PeerTls : IDisposable
 {
-    private readonly RaftSecurity.CertificateFiles? files;
-    private volatile Credentials current;
+    /// <summary>The server name (SNI) with which a client asks for the key of the server's second password.</summary>
+    private const string SecondPasswordName = "second-password.patroni-raft.invalid";
 
-    private PeerTls(Credentials first, string setting, RaftSecurity.CertificateFiles? files)
+    private readonly RaftSecurity.CertificateFiles? files;
+
+    /// <summary>One entry for certificate files, or one for each password.</summary>
+    private volatile Credentials[] all;
+
+    private PeerTls(Credentials[] first, string setting, RaftSecurity.CertificateFiles? files)
     {
-        current = first;
+        all = first;
         this.files = files;
         Setting = setting;
     }
@@ -25,18 +30,24 @@ internal sealed class PeerTls : IDisposable
     /// Whether this node's certificate is of the authority by which it judges others: if not, those who have the same one refuse it. Null with a
     /// password, where there is no authority: whom this node trusts has the same key, and trusts it too.
     /// </summary>
-    public bool? IsOfOwnAuthority => current.IsOfOwnAuthority?.Invoke();
+    public bool? IsOfOwnAuthority => all[0].IsOfOwnAuthority?.Invoke();
 
     /// <summary>
     /// How long the others let this node in: the term of its certificate, or of one above it that ends sooner. Null with a password, which does not end.
     /// </summary>
-    public CertificateTerm? Term => current.Term;
+    public CertificateTerm? Term => all[0].Term;
+
+    /// <summary>
+    /// How many handshakes a client may need: each of its passwords against the server's first password, and then against the second. Two nodes therefore
+    /// connect if they have any password in common.
+    /// </summary>
+    public int Pairings => files is null ? 2 * all.Length : 1;
 
     /// <exception cref="RaftStartException">Files that cannot be read, or do not belong together.</exception>
     public static PeerTls? Create(RaftSecurity security) => security switch
     {
-        RaftSecurity.SharedPassword password => FromPassword(password),
-        RaftSecurity.CertificateFiles files => new PeerTls(Read(files), "raft.tls.cafile", files),
+        RaftSecurity.SharedPassword password => new PeerTls(FromPasswords(password), "raft.password", null),
+        RaftSecurity.CertificateFiles files => new PeerTls([Read(files)], "raft.tls.cafile", files),
         _ => null,
     };
 
@@ -63,30 +74,27 @@ internal sealed class PeerTls : IDisposable
         }
 
         // Whoever shakes hands at this moment does so with the one before: it is left to the finalizer.
-        current = read;
+        all = [read];
     }
+
+    /// <summary>Uses other passwords for connections that are made from now on.</summary>
+    public void Use(RaftSecurity.SharedPassword passwords) => all = FromPasswords(passwords);
 
     public Task<SslStream> AuthenticateServerAsync(Stream inner, CancellationToken cancellation)
-    {
-        var own = current;
-        var options = new SslServerAuthenticationOptions
-        {
-            ServerCertificateContext = own.Shown,
-            ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = own.Validate,
-            CertificateChainPolicy = CreateFirstLook(),
-            EnabledSslProtocols = SslProtocols.Tls13,
-            AllowTlsResume = false,
-        };
-        return AuthenticateAsync(new SslStream(inner), stream => stream.AuthenticateAsServerAsync(options, cancellation));
-    }
+        => AuthenticateAsync(new SslStream(inner), stream => stream.AuthenticateAsServerAsync(
+            (_, hello, _, _) => ValueTask.FromResult(ServerOptions(hello.ServerName == SecondPasswordName ? all[^1] : all[0])), null, cancellation));
 
-    public Task<SslStream> AuthenticateClientAsync(Stream inner, string host, CancellationToken cancellation)
+    /// <param name="inner">The connection.</param>
+    /// <param name="host">The name of the peer.</param>
+    /// <param name="cancellation">Gives up.</param>
+    /// <param name="pairing">Which password each side shows, from 0 to <see cref="Pairings"/> - 1.</param>
+    public Task<SslStream> AuthenticateClientAsync(Stream inner, string host, CancellationToken cancellation, int pairing = 0)
     {
-        var own = current;
+        var known = all;
+        var own = known[pairing % known.Length];
         var options = new SslClientAuthenticationOptions
         {
-            TargetHost = host,
+            TargetHost = pairing < known.Length ? host : SecondPasswordName,
             ClientCertificateContext = own.Shown,
             RemoteCertificateValidationCallback = own.Validate,
             CertificateChainPolicy = CreateFirstLook(),
@@ -96,7 +104,24 @@ internal sealed class PeerTls : IDisposable
         return AuthenticateAsync(new SslStream(inner), stream => stream.AuthenticateAsClientAsync(options, cancellation));
     }
 
-    public void Dispose() => current.Shown.TargetCertificate.Dispose();
+    public void Dispose()
+    {
+        foreach (var credentials in all)
+        {
+            credentials.Shown.TargetCertificate.Dispose();
+        }
+    }
+
+    private SslServerAuthenticationOptions ServerOptions(Credentials own) => new()
+    {
+        ServerCertificateContext = own.Shown,
+        ClientCertificateRequired = true,
+        // The client finds a mismatch itself and tries the next pairing. Refusing it here too would only log a warning.
+        RemoteCertificateValidationCallback = (sender, remote, chain, errors) => all.Any(known => known.Validate(sender, remote, chain, errors)),
+        CertificateChainPolicy = CreateFirstLook(),
+        EnabledSslProtocols = SslProtocols.Tls13,
+        AllowTlsResume = false,
+    };
 
     /// <summary>What a failed handshake holds outside of .NET's memory is given back at once: strangers can make thousands fail.</summary>
     private static async Task<SslStream> AuthenticateAsync(SslStream stream, Func<SslStream, Task> authenticate)
@@ -119,21 +144,20 @@ internal sealed class PeerTls : IDisposable
     /// </summary>
     private static X509ChainPolicy CreateFirstLook() => new() { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 
+    private static Credentials[] FromPasswords(RaftSecurity.SharedPassword passwords) => [.. DerivedSecrets.Of(passwords).Select(FromPassword)];
+
     /// <summary>Whoever knows the password has this very key: the public key is pinned, names and dates mean nothing.</summary>
-    private static PeerTls FromPassword(RaftSecurity.SharedPassword password)
+    private static Credentials FromPassword(DerivedSecrets secrets)
     {
-        using var key = DerivedSecrets.Of(password).CreateKeyPair();
+        using var key = secrets.CreateKeyPair();
         var request = new CertificateRequest("CN=patroni-raft", key, HashAlgorithmName.SHA256);
         var certificate = request.CreateSelfSigned(DateTimeOffset.UnixEpoch, new DateTimeOffset(2200, 1, 1, 0, 0, 0, TimeSpan.Zero));
         var pinned = key.ExportSubjectPublicKeyInfo();
-        return new PeerTls(
-            new Credentials(
-                SslStreamCertificateContext.Create(certificate, null, offline: true),
-                (_, remote, _, _) => remote is X509Certificate2 presented
-                    && CryptographicOperations.FixedTimeEquals(presented.PublicKey.ExportSubjectPublicKeyInfo(), pinned),
-                null,
-                null),
-            "raft.password",
+        return new Credentials(
+            SslStreamCertificateContext.Create(certificate, null, offline: true),
+            (_, remote, _, _) => remote is X509Certificate2 presented
+                && CryptographicOperations.FixedTimeEquals(presented.PublicKey.ExportSubjectPublicKeyInfo(), pinned),
+            null,
             null);
     }
 

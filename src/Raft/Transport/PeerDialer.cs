@@ -25,7 +25,7 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
 
     public async Task<(Stream Stream, EndPoint? Local)> DialAsync(EndPoint peer, ConnectionPurpose purpose, CancellationToken cancellation)
     {
-        var handshake = unfinished.Take(peer, purpose) ?? EstablishAsync(await ConnectSocketAsync(peer, cancellation), peer, purpose);
+        var handshake = unfinished.Take(peer, purpose) ?? TryPasswordsAsync(await ConnectSocketAsync(peer, cancellation), peer, purpose);
         try
         {
             return await handshake.WaitAsync(cancellation);
@@ -55,10 +55,31 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
         }
     }
 
-    private async Task<(Stream Stream, EndPoint? Local)> EstablishAsync(Socket socket, EndPoint peer, ConnectionPurpose purpose)
+    /// <summary>All attempts are one handshake to <see cref="UnfinishedHandshakes"/>, so a slow link reaches the last attempt too.</summary>
+    private async Task<(Stream Stream, EndPoint? Local)> TryPasswordsAsync(Socket socket, EndPoint peer, ConnectionPurpose purpose)
     {
         using var limit = new CancellationTokenSource(UnfinishedHandshakes.Limit);
-        var cancellation = limit.Token;
+        for (var pairing = 0; ; pairing++)
+        {
+            try
+            {
+                if (pairing > 0) socket = await ConnectSocketAsync(peer, limit.Token);
+                return await EstablishAsync(socket, peer, purpose, pairing, limit.Token);
+            }
+            catch (AuthenticationException) when (pairing + 1 < tls?.Pairings)
+            {
+                // The peer showed the key of another password.
+            }
+            catch (OperationCanceledException e)
+            {
+                throw new IOException("the handshake timed out", e);
+            }
+        }
+    }
+
+    private async Task<(Stream Stream, EndPoint? Local)> EstablishAsync(
+        Socket socket, EndPoint peer, ConnectionPurpose purpose, int pairing, CancellationToken cancellation)
+    {
         Stream? stream = null;
         try
         {
@@ -71,17 +92,16 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
 
             if (tls is not null)
             {
-                stream = await tls.AuthenticateClientAsync(stream, HostOf(peer), cancellation);
+                stream = await tls.AuthenticateClientAsync(stream, HostOf(peer), cancellation, pairing);
             }
 
             await ShakeHandsAsync(stream, peer, purpose, cancellation);
             return (stream, local);
         }
-        catch (Exception e)
+        catch
         {
             stream?.Dispose();
             socket.Dispose();
-            if (e is OperationCanceledException) throw new IOException("the handshake timed out", e);
             throw;
         }
     }

@@ -57,7 +57,8 @@ internal static class PeerTrust
     private static string Difference(string nodes, RaftSecurity own) => own is RaftSecurity.CertificateFiles files
         ? $"{nodes} do not trust each other's certificates: raft.tls.cafile ({files.CaFile}) must contain the CA that "
             + $"signed raft.tls.certfile ({files.CertificateFile}) and the certificates of all other nodes."
-        : $"{nodes} differ in raft.password or in scope: both must be the same on all nodes.";
+        : $"{nodes} differ in raft.password or in scope: both must be the same on all nodes. To change the password of a running cluster, "
+            + "use raft.second_password (docs/secrets.md).";
 
     private static async Task<bool> IsStrangerAsync(EndPoint member, PeerRequestClient client, CancellationToken cancellation)
     {
