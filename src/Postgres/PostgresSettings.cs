@@ -181,6 +181,8 @@ public sealed record Credentials
     public required string Username { get; init; }
     /// <summary>Password; it reaches other programs only by password file or environment.</summary>
     public string? Password { get; init; }
+    /// <summary>A different password that the role may have instead, during a password change.</summary>
+    public string? SecondPassword { get; init; }
     /// <summary>
     /// The other libpq settings: krbsrvname, sslmode, sslcert, sslkey, sslpassword, sslrootcert, sslcrl, sslcrldir, gssencmode, channel_binding,
     /// sslnegotiation.

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -21,11 +22,12 @@ public static class PassFile
         return DurableFile.WriteIfChanged(path, Format(entries));
     }
 
-    /// <summary>The content: any database, exactly that server and user.</summary>
+    /// <summary>The content: any database, exactly that server and user. Of two passwords, the one that the server accepted last.</summary>
     public static string Format(ImmutableArray<PassFileEntry> entries) => string.Concat(entries
         .Where(static entry => entry.User.Password is not null)
         .SelectMany(static entry => HostsOf(entry.Address),
-            static (entry, host) => $"{Escape(host)}:{entry.Address.Port}:*:{Escape(entry.User.Username)}:{Escape(entry.User.Password!)}\n")
+            static (entry, host) =>
+                $"{Escape(host)}:{entry.Address.Port}:*:{Escape(entry.User.Username)}:{Escape(PasswordChoice.For(entry.Address, entry.User)!)}\n")
         .Distinct());
 
     // libpq reads one line for each entry: a line break cannot be expressed and would split the entry.

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Values;
@@ -71,9 +72,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try
         {
-            if (request.Source is { } source) PassFile.Write(passFile, [new(source.Address, settings.Replication)]);
             foreach (ReplicaMethod method in Methods(request))
             {
+                if (request.Source is { } source) await WritePassFileAsync(passFile, source.Address, cancellation);
                 if (!method.KeepData && holdsData) DataDirectory.Wipe(settings, request.Proof, request.Permit!);
                 else if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
                 holdsData = false;
@@ -115,6 +116,14 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         }
         return new CloneResult.Failed(failures.Count == 0
             ? "no running member is available to clone from, and no create_replica_methods entry has no_leader" : string.Join("; ", failures));
+    }
+
+    /// <summary>For each method anew, because the role's password may have changed while the previous method ran.</summary>
+    private async Task WritePassFileAsync(string passFile, PostgresAddress source, CancellationToken cancellation)
+    {
+        await using LocalServer server = LocalServer.At(source, settings.Replication, "", null);
+        await server.ChoosePasswordAsync(replicates: true, cancellation);
+        PassFile.Write(passFile, [new(source, settings.Replication)]);
     }
 
     private IEnumerable<ReplicaMethod> Methods(CloneRequest request)

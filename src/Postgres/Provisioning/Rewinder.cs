@@ -169,6 +169,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         // A repeated run may change the control file again.
         if (Work() is { IsSealed: true } earlier) (earlier with { IsSealed = false }).Write(settings.StateDirectory);
         string passFile = Path.Combine(settings.StateDirectory, "rewind-pgpass");
+        // The role's password may have changed during a long crash recovery.
+        await using (LocalServer server = LocalServer.ForRewind(leader, settings, TimeSpan.FromSeconds(5)))
+            await server.ChoosePasswordAsync(replicates: false, cancellation);
         PassFile.Write(passFile, [new(leader, settings.RewindCredentials)]);
         ToolResult result;
         try

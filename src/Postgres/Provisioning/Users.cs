@@ -59,9 +59,10 @@ internal static class Users
               pg_catalog.set_config('default_transaction_read_only', 'off', false)
             """, cancellation);
         var renewed = ImmutableArray.CreateBuilder<string>();
-        foreach (Credentials user in new[] { settings.Superuser, settings.Replication, settings.RewindCredentials }.DistinctBy(static user => user.Username))
+        Credentials[] users = [settings.Superuser, settings.Replication, settings.RewindCredentials];
+        foreach ((Credentials user, string password) in users.DistinctBy(static user => user.Username)
+            .SelectMany(static user => new[] { user.Password, user.SecondPassword }.OfType<string>(), static (user, password) => (user, password)))
         {
-            if (user.Password is not { } password) continue;
             await using NpgsqlCommand same = new("""
                 SELECT 1 FROM pg_catalog.pg_authid WHERE rolname = $1::text AND rolpassword = 'md5' || pg_catalog.md5($2::text || $1::text)
                 """, connection);

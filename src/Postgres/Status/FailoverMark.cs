@@ -21,11 +21,12 @@ internal static class FailoverMark
     {
         PostgresAddress local = LocalServer.RunningAddress(settings, settings.Superuser);
         string passFile = Path.Combine(settings.StateDirectory, "slots-pgpass");
-        PassFile.Write(passFile, [new(local, settings.Superuser)]);
         try
         {
             await using LocalServer server = LocalServer.Of(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            // After the login, which has found out which of two passwords is valid.
+            PassFile.Write(passFile, [new(local, settings.Superuser)]);
             List<KeyValuePair<string, string>> conninfo = Conninfo.ToolPairs(local, settings.Superuser, duty.Feed!.Database, passFile, FeedSlots.CopyingMajor);
             conninfo.Add(new("replication", "database"));
             // It waits for the slot, and has it before the consumer is back.

@@ -11,15 +11,18 @@ namespace Patroni.Raft.Postgres.Status;
 public sealed class LocalServer : IAsyncDisposable
 {
     // Asked at every connection: at first there may be no data directory, and a server that was started again may listen elsewhere, or be of another version.
-    private readonly Func<string> describe;
+    private readonly Func<PostgresAddress> address;
+    private readonly Func<string> ofSession;
+    private readonly string database;
     private readonly Lock gate = new();
     private readonly Credentials user;
     private readonly Dictionary<string, NpgsqlDataSource> sources = [];
 
-    private LocalServer(Func<string> describe, Credentials user) => (this.describe, this.user) = (describe, user);
+    private LocalServer(Func<PostgresAddress> address, Credentials user, string database, Func<string> ofSession) =>
+        (this.address, this.user, this.database, this.ofSession) = (address, user, database, ofSession);
 
     /// <summary>With the password: never for a log or another process.</summary>
-    internal string ConnectionString => describe();
+    internal string ConnectionString => Describe(address(), user, database, ofSession());
 
     /// <summary>The local instance as superuser, by socket or TCP as configured.</summary>
     /// <param name="settings">Instance.</param>
@@ -50,7 +53,7 @@ public sealed class LocalServer : IAsyncDisposable
     /// <param name="directory">Where its socket is.</param>
     /// <param name="settings">Instance.</param>
     internal static LocalServer InPrivate(string directory, PostgresSettings settings) =>
-        At(() => new(directory, settings.Port), settings.Superuser with { Password = null }, settings.Database,
+        At(() => new(directory, settings.Port), settings.Superuser with { Password = null, SecondPassword = null }, settings.Database,
             () => SessionOptions.OfSuperuser(settings.DataDir));
 
     /// <summary>Another server of the same version, as pg_rewind logs in there.</summary>
@@ -65,7 +68,7 @@ public sealed class LocalServer : IAsyncDisposable
         At(() => address, user, database, () => SessionOptions.Of(0, statementTimeout));
 
     private static LocalServer At(Func<PostgresAddress> address, Credentials user, string database, Func<string> ofSession) =>
-        new(() => Describe(address(), user, database, ofSession()), user);
+        new(address, user, database, ofSession);
 
     private static string Describe(PostgresAddress address, Credentials user, string database, string ofSession)
     {
@@ -123,8 +126,33 @@ public sealed class LocalServer : IAsyncDisposable
             }
         }, cancellation);
 
-    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) =>
-        HostLookup.LoginAsync(ConnectionString, user.Options, attempt, cancellation);
+    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation)
+    {
+        (PostgresAddress server, string session) = (address(), ofSession());
+        return PasswordChoice.LoginAsync(server, user,
+            password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, database, session), user.Options, attempt, cancellation));
+    }
+
+    /// <summary>
+    /// Finds out which of two passwords the server accepts, for <see cref="PassFile"/>: libpq tries only one. Does nothing for a user with one password.
+    /// </summary>
+    /// <param name="replicates">Whether the program that gets the password opens a replication connection.</param>
+    /// <param name="cancellation">Gives up.</param>
+    internal async Task ChoosePasswordAsync(bool replicates, CancellationToken cancellation)
+    {
+        if (user.SecondPassword is null) return;
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(TimeSpan.FromSeconds(5));
+        try
+        {
+            await using IAsyncDisposable connection =
+                replicates ? await OpenReplicationAsync<PhysicalReplicationConnection>(limit.Token) : await OpenAsync(limit.Token);
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            // The program gets the same error, and reports it.
+        }
+    }
 
     // Npgsql has no public way to set the TLS options of a replication connection.
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_npgsqlConnection")]
