@@ -10,7 +10,7 @@ metadata:
   name: main
   labels: {app: main}
 data:
-  # As on any other machine. Names and passwords stand in the environment of the container, where the command line finds them, too.
+  # As on any other machine. Names and the paths of passwords are in the environment of the container, where the command line finds them too.
   main.yml: |
     restapi:
       listen: 0.0.0.0:8008
@@ -102,11 +102,11 @@ spec:
             - {name: PATRONI_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: PATRONI_RESTAPI_CONNECT_ADDRESS, value: "$(PATRONI_NAME).main:8008"}
             - {name: PATRONI_POSTGRESQL_CONNECT_ADDRESS, value: "$(PATRONI_NAME).main:5432"}
-            - {name: PATRONI_RAFT_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: raft}}}
+            - {name: PATRONI_RAFT_PASSWORD_FILE, value: /etc/patroni-raft-secrets/raft}
             - {name: PATRONI_RESTAPI_USERNAME, value: admin}
-            - {name: PATRONI_RESTAPI_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: api}}}
-            - {name: PATRONI_SUPERUSER_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: superuser}}}
-            - {name: PATRONI_REPLICATION_PASSWORD, valueFrom: {secretKeyRef: {name: main, key: replication}}}
+            - {name: PATRONI_RESTAPI_PASSWORD_FILE, value: /etc/patroni-raft-secrets/api}
+            - {name: PATRONI_SUPERUSER_PASSWORD_FILE, value: /etc/patroni-raft-secrets/superuser}
+            - {name: PATRONI_REPLICATION_PASSWORD_FILE, value: /etc/patroni-raft-secrets/replication}
           ports:
             - {name: postgresql, containerPort: 5432}
             - {name: api, containerPort: 8008}
@@ -137,10 +137,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/postgresql}
             - {name: configuration, mountPath: /etc/patroni-raft, readOnly: true}
+            # Files, so that a reload can change a password. With subPath, Kubernetes would never update them.
+            - {name: secrets, mountPath: /etc/patroni-raft-secrets, readOnly: true}
             - {name: shared-memory, mountPath: /dev/shm}
       volumes:
         - name: configuration
           configMap: {name: main}
+        - name: secrets
+          secret: {secretName: main}
         # Parallel queries take more than the 64 MiB that a container has. Counts as memory of the container.
         - name: shared-memory
           emptyDir: {medium: Memory, sizeLimit: 512Mi}

@@ -12,6 +12,8 @@ public sealed record ApiOptions
     public required int Port { get; init; }
     /// <summary><c>restapi.authentication</c>, wanted from senders of unsafe requests; null asks for none.</summary>
     public ApiCredentials? Authentication { get; init; }
+    /// <summary>Accepted beside <see cref="Authentication"/> while the credentials are changed.</summary>
+    public ApiCredentials? SecondAuthentication { get; init; }
     /// <summary>HTTPS; null for plain HTTP.</summary>
     public ApiTls? Tls { get; init; }
     /// <summary><c>restapi.allowlist</c>: addresses, names and networks that may send unsafe requests; empty allows all unless members are listed.</summary>

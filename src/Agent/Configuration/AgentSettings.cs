@@ -105,7 +105,7 @@ public static class AgentSettings
             Security = raft switch
             {
                 { Tls: { } tls } => RaftSecurity.Certificates(tls.CertFile, tls.KeyFile, tls.CaFile),
-                { Password: { } password } => RaftSecurity.Password(password, node.Scope),
+                { Password: { } password } => RaftSecurity.Password(password, node.Scope, raft.SecondPassword),
                 _ => RaftSecurity.None,
             },
             ElectionTimeoutLower = raft.ElectionTimeoutLower,

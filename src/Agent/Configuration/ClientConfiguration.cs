@@ -24,6 +24,9 @@ public sealed record ClientConfiguration
     /// <summary><c>raft.password</c>: the cluster's secret, which entitles to see and change the Raft group; <c>null</c> when the file has none.</summary>
     public string? RaftPassword { get; init; }
 
+    /// <summary>Why the file of a password is unusable. This is no error yet, because reading the status needs no password.</summary>
+    public string? PasswordProblem { get; init; }
+
     /// <summary>
     /// Reads a file (<c>null</c>: only the environment). In a file with <c>nodes</c> every node counts; in a plain one the node itself
     /// and, as a guess for when it is down, the hosts of its Raft partners at the same API port.
@@ -43,6 +46,20 @@ public sealed record ClientConfiguration
         var shared = document.Without(ClusterFile.NodesKey);
         var documents = nodes.Count == 0 ? [shared.Merge(variables)] : nodes.Select(n => shared.Merge(n)).ToList();
         var first = documents[0].Merge(variables);
+        first = new SecretFileKeys(path, environment, baseDirectory, problems).Resolve(first, static key => key == "ctl.keyfile_password");
+        if (problems.Count > 0)
+        {
+            return (null, problems);
+        }
+
+        var unusable = new List<ConfigurationProblem>();
+        foreach (var password in new[] { "raft.password", $"{(first.Find("ctl.authentication") is null ? "restapi" : "ctl")}.authentication.password" })
+        {
+            var before = unusable.Count;
+            var resolved = new SecretFileKeys(path, environment, baseDirectory, unusable).Resolve(first, key => key == password);
+            first = unusable.Count == before ? resolved : first;
+        }
+
         var own = documents.Select(ApiUrl).OfType<Uri>().ToList();
         return (new ClientConfiguration
         {
@@ -50,6 +67,7 @@ public sealed record ClientConfiguration
             Urls = [.. own.Concat(nodes.Count == 0 ? PartnerGuesses(first) : []).Distinct()],
             Ctl = Credentials(first, baseDirectory),
             RaftPassword = NodeConfigurationReader.Text(first.Section("raft"), "password"),
+            PasswordProblem = unusable.Count == 0 ? null : string.Join("; ", unusable),
         }, problems);
     }
 

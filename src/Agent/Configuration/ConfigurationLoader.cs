@@ -63,6 +63,8 @@ public static class ConfigurationLoader
 
         var schema = request.Witness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;
         var local = ForeignSections.TakeOut(document, problems);
+        local = new SecretFileKeys(request.Path, request.Environment, request.BaseDirectory, problems)
+            .Resolve(local, path => !request.Witness || path.Split('.')[0] is not ("postgresql" or "pooler"));
         new SettingValidator(schema, SettingPlaces.Local, problems).Validate(local);
         if (problems.Any(static p => LocalConfigurationSchema.ForeignStores.Contains(p.Path)))
         {

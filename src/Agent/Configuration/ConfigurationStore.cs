@@ -36,10 +36,13 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
 
             var old = current;
             var notices = read.Notices.ToList();
+            // A change between a password, certificates and no protection needs a restart.
+            bool takesPasswords = old.Raft.Password is not null && next.Raft.Password is not null;
+            var passwords = takesPasswords ? next.Raft : old.Raft;
             foreach (var path in new[] { "name", "scope", "namespace", "raft", "restapi.listen", "restapi.request_queue_size", "postgresql.data_dir",
                 "postgresql.config_dir", "postgresql.config_base_name" })
             {
-                if (!Same(NeedingRestart(started, path), NeedingRestart(next.Document, path)))
+                if (!Same(NeedingRestart(started, path, takesPasswords), NeedingRestart(next.Document, path, takesPasswords)))
                 {
                     notices.Add($"{path} changed; this takes effect when the agent is restarted");
                 }
@@ -50,8 +53,8 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
                 Name = old.Name,
                 Scope = old.Scope,
                 Namespace = old.Namespace,
-                Raft = old.Raft with { IsVoter = next.Raft.IsVoter },
-                RestApi = next.RestApi with { Listen = old.RestApi.Listen },
+                Raft = old.Raft with { IsVoter = next.Raft.IsVoter, Password = passwords.Password, SecondPassword = passwords.SecondPassword },
+                RestApi = next.RestApi with { Listen = old.RestApi.Listen, IsHttps = old.RestApi.IsHttps },
                 Postgresql = next.Postgresql is { } p && old.Postgresql is { } was
                     ? p with { DataDirectory = was.DataDirectory, ConfigDirectory = was.ConfigDirectory, ConfigBaseName = was.ConfigBaseName }
                     : old.Postgresql,
@@ -63,8 +66,12 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
         }
     }
 
-    private static SettingValue? NeedingRestart(SettingMap document, string path) =>
-        path == "raft" ? document.Section(path).Without("voter") : document.Find(path);
+    private static SettingValue? NeedingRestart(SettingMap document, string path, bool takesPasswords)
+    {
+        if (path != "raft") return document.Find(path);
+        string[] reloaded = takesPasswords ? ["voter", "password", "password_file", "second_password", "second_password_file"] : ["voter"];
+        return reloaded.Aggregate(document.Section(path), static (raft, key) => raft.Without(key));
+    }
 
     private static bool Same(SettingValue? a, SettingValue? b) =>
         (a is null && b is null) || (a is not null && b is not null && SettingJson.Write(a) == SettingJson.Write(b));

@@ -64,7 +64,7 @@ public static class EffectiveSettings
         foreach (var entry in effective.Document.Entries)
         {
             var origin = local.Document[entry.Key] is not null && entry.Key != "use_slots" ? SettingOrigin.Local : SettingOrigin.Dynamic;
-            Flatten("postgresql." + entry.Key, PostgresqlSchema.Section.Known(entry.Key), entry.Value, origin, result);
+            Flatten("postgresql." + entry.Key, LocalConfigurationSchema.Root.Known("postgresql")!.Known(entry.Key), entry.Value, origin, result);
         }
 
         foreach (var setting in PostgresqlSchema.Section.Children.Where(
@@ -101,7 +101,7 @@ public static class EffectiveSettings
 
         foreach (var own in map?.Entries.Where(e => schema.Known(e.Key) is null && e.Value is not SettingNull) ?? [])
         {
-            Flatten($"{path}.{own.Key}", null, own.Value, SettingOrigin.Local, result);
+            Flatten($"{path}.{own.Key}", schema.UserKeys, own.Value, SettingOrigin.Local, result);
         }
     }
 

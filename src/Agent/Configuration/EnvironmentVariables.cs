@@ -12,10 +12,6 @@ public static partial class EnvironmentVariables
 
     private const string Prefix = "PATRONI_";
 
-    private static readonly string[] Credentials =
-        ["username", "password", "sslmode", "sslcert", "sslkey", "sslpassword", "sslrootcert", "sslcrl", "sslcrldir", "gssencmode", "channel_binding",
-            "sslnegotiation"];
-
     // Read by the loader itself.
     private static readonly string[] NotSettings = [WholeConfiguration];
 
@@ -72,7 +68,9 @@ public static partial class EnvironmentVariables
         // The prefix is no sign of likeness: HOME is not a misspelt NAME.
         if (SettingHints.Nearest(name[Prefix.Length..], Known.Keys.Select(static known => known[Prefix.Length..])) is { } near)
             return $"did you mean {Prefix}{near}?";
-        if (Known.Keys.Where(known => known.StartsWith(name, StringComparison.Ordinal)).ToArray() is [var longer]) return $"did you mean {longer}?";
+        string[] longer = [.. Known.Keys.Where(known => known.StartsWith(name, StringComparison.Ordinal))];
+        // A secret and its file count as one match.
+        if (longer is [_] || (longer is [var secret, var file] && file == secret + "_FILE")) return $"did you mean {longer[0]}?";
         // Most settings have no variable, and here it does not matter which underscore is a dot.
         var path = LocalConfigurationSchema.Root.Walk().Select(static s => s.Path)
             .FirstOrDefault(path => string.Equals(path.Replace('.', '_'), name[Prefix.Length..], StringComparison.OrdinalIgnoreCase));
@@ -128,15 +126,15 @@ public static partial class EnvironmentVariables
             Add(section + ".", section + "_", [.. LocalConfigurationSchema.Root.Known(section)!.Children.Select(c => c.Key).Where(k => k != "authentication")]);
         }
 
-        Add("restapi.authentication.", "restapi_", "username", "password");
-        Add("ctl.authentication.", "ctl_", "username", "password");
+        Add("restapi.authentication.", "restapi_", KeysOf("restapi.authentication"));
+        Add("ctl.authentication.", "ctl_", KeysOf("ctl.authentication"));
         Add("raft.", "raft_", [.. LocalConfigurationSchema.Root.Known("raft")!.Children.Select(c => c.Key).Where(k => k != "tls")]);
         Add("raft.tls.", "raft_tls_", "certfile", "keyfile", "cafile");
         Add("postgresql.", "postgresql_", "listen", "connect_address", "proxy_address", "config_dir", "data_dir", "pgpass", "bin_dir");
         Add("postgresql.bin_name.", "postgresql_bin_", "pg_ctl", "initdb", "pg_controldata", "pg_basebackup", "postgres", "pg_isready", "pg_rewind");
         foreach (var user in new[] { "superuser", "replication", "rewind" })
         {
-            Add($"postgresql.authentication.{user}.", user + "_", Credentials);
+            Add($"postgresql.authentication.{user}.", user + "_", KeysOf($"postgresql.authentication.{user}"));
         }
 
         known["PATRONI_POSTGRESQL_BIN_IS_READY"] = "postgresql.bin_name.pg_isready"; // Patroni's documentation names it so.
@@ -145,6 +143,9 @@ public static partial class EnvironmentVariables
         known["PATRONI_LOG_DATEFMT"] = "log.dateformat";
         return known.ToImmutable();
     }
+
+    private static string[] KeysOf(string section) =>
+        [.. section.Split('.').Aggregate(LocalConfigurationSchema.Root, static (at, key) => at.Known(key)!).Children.Select(static c => c.Key)];
 
     /// <summary>What Kubernetes tells every container of a service that is called patroni.</summary>
     [GeneratedRegex("_SERVICE_(?:HOST|PORT(?:_[A-Z0-9_]+)?)$|_PORT(?:_[0-9]+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?$")]

@@ -45,6 +45,7 @@ internal static partial class LocalConfigurationRules
         }
 
         RaftSecurity(raft, problems);
+        SecondPasswords(d, witness, problems);
         Addresses(d, witness, problems);
         Tls(d, problems);
         BootstrapMethod(d, problems);
@@ -192,6 +193,27 @@ internal static partial class LocalConfigurationRules
         {
             Conflict(problems, "raft." + key, raft[key],
                 $"{address} can be reached from other machines: set raft.password (make one with 'patroni-raft raft password') or raft.tls on all nodes");
+        }
+    }
+
+    private static void SecondPasswords(SettingMap d, bool witness, ICollection<ConfigurationProblem> problems)
+    {
+        string[] roles = witness ? [] : ["superuser", "replication", "rewind"];
+        foreach (var path in roles.Select(static role => "postgresql.authentication." + role).Append("raft"))
+        {
+            Needs(path, "second_password", "password");
+        }
+
+        Needs("restapi.authentication", "second_username", "second_password");
+        Needs("ctl.authentication", "second_username", "second_password");
+
+        void Needs(string path, string key, string needed)
+        {
+            var section = d.Section(path);
+            if (NodeConfigurationReader.Text(section, key) is not null && NodeConfigurationReader.Text(section, needed) is null)
+            {
+                Conflict(problems, $"{path}.{key}", section[key], $"needs {path}.{needed}: set that key too, or remove this one");
+            }
         }
     }
 

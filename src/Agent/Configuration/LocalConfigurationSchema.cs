@@ -12,7 +12,7 @@ public static class LocalConfigurationSchema
     public static IReadOnlyList<string> ForeignStores { get; } = ["etcd", "etcd3", "consul", "zookeeper", "exhibitor", "kubernetes"];
 
     /// <summary>The whole file of one node.</summary>
-    public static SettingSchema Root { get; } = new("", SettingType.Map, "A node's configuration.")
+    public static SettingSchema Root { get; } = SecretFileKeys.AddTo(new("", SettingType.Map, "A node's configuration.")
     {
         Places = Local,
         Children =
@@ -30,7 +30,7 @@ public static class LocalConfigurationSchema
             Ctl(),
             Raft(),
             Bootstrap(),
-            PostgresqlSchema.Section with { Required = true },
+            WithSecondPasswords(PostgresqlSchema.Section) with { Required = true },
             Watchdog(),
             Tags(),
             OnEvent(),
@@ -38,7 +38,7 @@ public static class LocalConfigurationSchema
             OpenTelemetry(),
             Vip(),
         ],
-    };
+    });
 
     /// <summary>The file of a witness: a voter without PostgreSQL.</summary>
     public static SettingSchema Witness { get; } = Root with
@@ -54,6 +54,19 @@ public static class LocalConfigurationSchema
 
     private static SettingSchema Optional(SettingSchema section) =>
         section with { Required = false, Children = [.. section.Children.Select(c => c with { Required = false })] };
+
+    private static SettingSchema SecondPassword(string use) =>
+        Of("second_password", SettingType.Secret, $"Second password during a password change. {use} See docs/secrets.md.", "", Local);
+
+    private static SettingSchema WithSecondPasswords(SettingSchema section) => section with
+    {
+        Children =
+        [
+            .. section.Children.SelectMany(static IEnumerable<SettingSchema> (child) => child is { Key: "password", Type: SettingType.Secret }
+                ? [child, SecondPassword("Tried when PostgreSQL rejects the password.")]
+                : [WithSecondPasswords(child)]),
+        ],
+    };
 
     private static SettingSchema Log() => Section("log", "The agent log.",
     [
@@ -81,17 +94,19 @@ public static class LocalConfigurationSchema
             "the agent does not log a line for every HA loop iteration; GET /patroni shows when the HA loop last ran"),
     ], Local);
 
-    private static SettingSchema Authentication(string whose) => Section("authentication", $"Basic authentication {whose}.",
+    private static SettingSchema Authentication(string whose, string second) => Section("authentication", $"Basic authentication {whose}.",
     [
         Of("username", SettingType.Text, "User name.", places: Local, required: true),
         Of("password", SettingType.Secret, "Password.", places: Local, required: true),
+        Of("second_username", SettingType.Text, "User name that belongs to second_password.", "username", Local),
+        SecondPassword(second),
     ], Local);
 
     private static SettingSchema RestApi() => Section("restapi", "The REST API.",
     [
         Of("listen", SettingType.HostPort, "Listen address of the REST API, as host:port. ':8008' and '*:8008' mean all addresses.", "", Local, required: true),
         Of("connect_address", SettingType.HostPort, "Address of the REST API for other nodes and clients.", "listen", Local),
-        Authentication("required for POST, PUT, PATCH and DELETE requests"),
+        Authentication("required for POST, PUT, PATCH and DELETE requests", "The API accepts both."),
         Of("certfile", SettingType.Text, "Server certificate (PEM). Enables HTTPS.", "", Local),
         Of("keyfile", SettingType.Text, "Key of the certificate (PEM).", "", Local),
         Of("keyfile_password", SettingType.Secret, "Password of the key.", "", Local),
@@ -111,7 +126,7 @@ public static class LocalConfigurationSchema
 
     private static SettingSchema Ctl() => Section("ctl", "Settings for REST API requests from agents and the command line.",
     [
-        Authentication("to send. The default is restapi.authentication"),
+        Authentication("to send. The default is restapi.authentication", "An agent sends it when another node rejects the password."),
         Of("insecure", SettingType.Boolean, "Do not verify the server's certificate.", "false", Local),
         Of("cacert", SettingType.Text, "CAs of the servers (PEM).", "restapi.cafile", Local),
         Of("certfile", SettingType.Text, "Client certificate (PEM).", "", Local),
@@ -127,6 +142,7 @@ public static class LocalConfigurationSchema
             { Places = Local },
         Of("data_dir", SettingType.Text, "Directory of the Raft log.", "", Local, required: true),
         Of("password", SettingType.Secret, "Shared secret of all nodes, from which the TLS keys are derived. Required beyond loopback, unless raft.tls is set.", "", Local),
+        SecondPassword("Two nodes connect if they have a password in common."),
         Section("tls", "Certificate files instead of a password.",
         [
             Of("certfile", SettingType.Text, "Certificate (PEM).", "", Local, required: true),
@@ -199,6 +215,8 @@ public static class LocalConfigurationSchema
         Of("endpoint", SettingType.Text, "Address of the collector for OTLP over HTTP, without /v1/metrics. Enables the export.", "", Local),
         Ranged("interval", SettingType.Duration, "Time between exports.", 1_000, 3_600_000, "15", Local),
         UserMap("headers", "Headers of each request, such as Authorization.", Local) with { UserKeys = new("*", SettingType.Secret, "Value of the header.") },
+        UserMap(SecretFileKeys.HeaderFiles, "Further headers, each with the file that contains its value.", Local)
+            with { UserKeys = new("*", SettingType.Text, "Path of the file.") },
     ], Local);
 
     private static SettingSchema Vip() => Section("vip", "Virtual IP addresses that move with the primary. Use the same addresses on every node with PostgreSQL.",

@@ -11,8 +11,15 @@ public static partial class MaskedDocument
     /// <summary>The document with every secret masked.</summary>
     public static SettingMap Of(SettingMap document) => Masked(LocalConfigurationSchema.Root, document);
 
-    private static SettingMap Masked(SettingSchema? schema, SettingMap map) =>
-        map with { Entries = [.. map.Entries.Select(entry => entry with { Value = Masked(schema, entry.Key, entry.Value) })] };
+    private static SettingMap Masked(SettingSchema? schema, SettingMap map) => map with
+    {
+        Entries =
+        [
+            // A secret that was read from a file is shown as it was written: by the file's name alone.
+            .. map.Entries.Where(entry => schema?.Known(entry.Key)?.Type != SettingType.Secret || map[entry.Key + SecretFileKeys.Suffix] is null)
+                .Select(entry => entry with { Value = Masked(schema, entry.Key, entry.Value) }),
+        ],
+    };
 
     private static SettingValue Masked(SettingSchema? parent, string key, SettingValue value)
     {
@@ -25,7 +32,8 @@ public static partial class MaskedDocument
                 Items = [.. list.Items.Select(item => item is SettingMap map ? Masked(schema?.Item, map) : WithoutPasswords(item))],
             },
             // Of what the user named himself the name tells, and headers are mostly there to let somebody in.
-            SettingScalar scalar when schema?.Type == SettingType.Secret || (known is null && SecretName().IsMatch(key))
+            SettingScalar scalar when schema?.Type == SettingType.Secret
+                || (known is null && parent?.Key != SecretFileKeys.HeaderFiles && SecretName().IsMatch(key))
                 || parent?.Key is "http_extra_headers" or "https_extra_headers" => scalar with { Text = Mask, Kind = SettingScalarKind.Text },
             _ => WithoutPasswords(value),
         };

@@ -168,6 +168,9 @@ public sealed record LogSettings
 /// <summary>User and password of HTTP basic authentication.</summary>
 public sealed record BasicCredentials(string Username, string Password)
 {
+    /// <summary>Further credentials during a change; <c>null</c> otherwise.</summary>
+    public BasicCredentials? Second { get; init; }
+
     /// <summary>Never shows the password.</summary>
     public override string ToString() => Username + ":***";
 }
@@ -236,8 +239,11 @@ public sealed record RestApiSettings
     /// <summary>Connections that wait to be accepted at most; <c>null</c> for the usual number.</summary>
     public required int? RequestQueueSize { get; init; }
 
+    /// <summary>Whether the API serves HTTPS. Only a restart changes the protocol, even if a reload changes <see cref="CertFile"/>.</summary>
+    public required bool IsHttps { get; init; }
+
     /// <summary>Base address for others, without a slash at the end.</summary>
-    public string Url => $"{(CertFile is null ? "http" : "https")}://{ConnectAddress}";
+    public string Url => $"{(IsHttps ? "https" : "http")}://{ConnectAddress}";
 }
 
 /// <summary>How APIs of other nodes are called; values of restapi already filled in where ctl has none.</summary>
@@ -282,6 +288,9 @@ public sealed record RaftSettings
 
     /// <summary>The common secret.</summary>
     public required string? Password { get; init; }
+
+    /// <summary>A further, different secret during a password change.</summary>
+    public string? SecondPassword { get; init; }
 
     /// <summary>Certificate files instead of the password.</summary>
     public required RaftTlsFiles? Tls { get; init; }

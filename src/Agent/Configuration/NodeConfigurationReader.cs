@@ -80,8 +80,17 @@ internal static class NodeConfigurationReader
         Text(section, "endpoint") is { } endpoint ? new Uri(endpoint) : null,
         TimeSpan.FromMilliseconds(SettingReader.Milliseconds(section["interval"]) ?? 15_000), Texts(section.Section("headers")));
 
-    private static BasicCredentials? Credentials(SettingMap section) =>
-        section["authentication"] is SettingMap a ? new BasicCredentials(Text(a, "username") ?? "", Text(a, "password") ?? "") : null;
+    /// <summary>A second password that equals the first counts as absent, so the key can stay in the file between two changes.</summary>
+    internal static string? SecondPassword(SettingMap section) =>
+        Text(section, "second_password") is { } second && second != Text(section, "password") ? second : null;
+
+    private static BasicCredentials? Credentials(SettingMap section)
+    {
+        if (section["authentication"] is not SettingMap a) return null;
+        var first = new BasicCredentials(Text(a, "username") ?? "", Text(a, "password") ?? "");
+        BasicCredentials? second = Text(a, "second_password") is { } password ? new(Text(a, "second_username") ?? first.Username, password) : null;
+        return second == first ? first : first with { Second = second };
+    }
 
     private static RestApiSettings RestApi(SettingMap r, string baseDirectory)
     {
@@ -92,6 +101,7 @@ internal static class NodeConfigurationReader
             ConnectAddress = Address(r, "connect_address") ?? listen,
             Authentication = Credentials(r),
             CertFile = FilePath(r, "certfile", baseDirectory),
+            IsHttps = Text(r, "certfile") is not null,
             KeyFile = FilePath(r, "keyfile", baseDirectory),
             KeyFilePassword = Text(r, "keyfile_password"),
             CaFile = FilePath(r, "cafile", baseDirectory),
@@ -128,6 +138,7 @@ internal static class NodeConfigurationReader
             Partners = [.. Partners(r).Where(p => p != self).Distinct()],
             DataDirectory = FilePath(r, "data_dir", baseDirectory)!,
             Password = Text(r, "password"),
+            SecondPassword = SecondPassword(r),
             Tls = tls is null
                 ? null
                 : new RaftTlsFiles(FilePath(tls, "certfile", baseDirectory)!, FilePath(tls, "keyfile", baseDirectory)!,

@@ -107,11 +107,14 @@ internal static class PostgresSectionReader
 
     private static Credentials User(SettingMap user, string? kerberosService)
     {
-        var options = Texts(user with { Entries = [.. user.Entries.Where(e => e.Key is not ("username" or "password"))] }, StringComparer.OrdinalIgnoreCase);
+        static bool IsOfLibpq(SettingEntry entry) =>
+            entry.Key is not ("username" or "password" or "second_password") && !entry.Key.EndsWith(SecretFileKeys.Suffix, StringComparison.Ordinal);
+        var options = Texts(user with { Entries = [.. user.Entries.Where(IsOfLibpq)] }, StringComparer.OrdinalIgnoreCase);
         return new()
         {
             Username = Text(user, "username")!,
             Password = Text(user, "password"),
+            SecondPassword = SecondPassword(user),
             Options = kerberosService is null ? options : options.SetItem("krbsrvname", kerberosService),
         };
     }

@@ -14,6 +14,9 @@ public static class SecurityWarnings
     /// <summary>The Raft password is short or comes from a sample. One code for both, because every client can read it.</summary>
     public const string WeakRaftPassword = "security.weak-raft-password";
 
+    /// <summary>A password change is not finished, so two passwords are valid.</summary>
+    public const string SecondPassword = "security.second-password";
+
     private const int ShortestPassword = 16;
 
     // Includes those of the samples and manuals of earlier versions.
@@ -27,8 +30,11 @@ public static class SecurityWarnings
     public static IEnumerable<string> Of(NodeConfiguration node)
     {
         if (IsOpen(node.RestApi)) yield return OpenApi;
-        if (node.Raft.Password is { } password && (password.Length < ShortestPassword || IsSample(password)))
-            yield return WeakRaftPassword;
+        if (IsWeak(node.Raft.Password) || IsWeak(node.Raft.SecondPassword)) yield return WeakRaftPassword;
+        LocalPostgres? roles = node.Postgresql;
+        if ((node.Raft.SecondPassword ?? node.RestApi.Authentication?.Second?.Password
+            ?? roles?.Superuser.SecondPassword ?? roles?.Replication.SecondPassword ?? roles?.Rewind?.SecondPassword) is not null)
+            yield return SecondPassword;
     }
 
     /// <summary>The cause and the next step for a code.</summary>
@@ -37,7 +43,9 @@ public static class SecurityWarnings
         OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
             + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
         WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
-            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/security.md)",
+            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/secrets.md)",
+        SecondPassword => "a second_password is set, so a password change is not finished; check the change with 'patroni-raft secrets', "
+            + "and then remove the old password (see docs/secrets.md)",
         _ => "see the agent log of the member",
     };
 
@@ -51,11 +59,14 @@ public static class SecurityWarnings
                 + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange)]
             : [];
 
+    private static bool IsWeak(string? password) => password is not null && (password.Length < ShortestPassword || IsSample(password));
+
     private static bool IsSample(string password) => Samples.Contains(password.Trim(), StringComparer.OrdinalIgnoreCase);
 
     private static bool IsOpen(RestApiSettings api) =>
         !api.Listen.IsLoopback && api.VerifyClient == VerifyClient.None
-        && (api.Authentication is not { Password: { Length: > 0 } password } || IsSample(password))
+        && (api.Authentication is not { Password: { Length: > 0 } password } || IsSample(password)
+            || IsSample(api.Authentication.Second?.Password ?? ""))
         && (api.AllowlistIncludeMembers || api.Allowlist.IsEmpty || !api.Allowlist.All(IsLoopbackNetwork));
 
     private static bool IsLoopbackNetwork(string entry)

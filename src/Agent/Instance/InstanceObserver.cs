@@ -76,6 +76,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         int failures = 0;
         long failingSinceMs = 0;
         var recovery = new RecoveryObserver(instance, directory);
+        var passFile = new PassFileManager(instance);
         while (!cancellation.IsCancellationRequested)
         {
             TimeSpan pause = interval();
@@ -85,6 +86,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                 Observation seen = await recovery.CompleteAsync(await LookAsync(number, cancellation), cancellation);
                 directory.KeepMark();
                 publish(Marked(seen));
+                if (seen.Server is not (ServerStopped or ServerRemnants)) passFile.Look(cancellation);
                 failures = 0;
             }
             catch (Exception error) when (PassingFailure.Is(error))

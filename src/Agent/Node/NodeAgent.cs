@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
@@ -189,6 +190,21 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ]);
         if (result.Succeeded) parts.Configuration.TakeAgain();
         return result;
+    }
+
+    /// <inheritdoc/>
+    public override async Task<LoadedSecret[]> CheckSecretsAsync(CancellationToken cancellation)
+    {
+        // The settings in use, which follow a reload after a moment.
+        PostgresSettings settings = parts.Instance.Settings;
+        LoadedSecret[] roles = await Task.WhenAll(
+            OfRole("superuser", settings.Superuser), OfRole("replication", settings.Replication), OfRole("rewind", settings.Rewind));
+        return [.. await base.CheckSecretsAsync(cancellation), .. roles];
+
+        async Task<LoadedSecret> OfRole(string name, Credentials? user) => LoadedSecret.Of(settings.Scope, name, user?.Password, user?.SecondPassword) with
+        {
+            Stored = user?.Password is null ? null : await StoredPasswords.ReadAsync(settings, user, cancellation),
+        };
     }
 
     /// <summary>Whether the next turn will doubt the lease, see <see cref="ClockWatch"/>.</summary>

@@ -31,6 +31,7 @@ internal sealed class Voter : IDisposable
         addresses = new(cluster);
         Votes = new(this);
         cluster.Changed += Mailbox.Wake;
+        configuration.Reloaded += UsePasswords;
         raft.LeadershipChanged += OnLeadershipChanged;
     }
 
@@ -73,10 +74,13 @@ internal sealed class Voter : IDisposable
     public void Dispose()
     {
         Cluster.Changed -= Mailbox.Wake;
+        Configuration.Reloaded -= UsePasswords;
         Raft.LeadershipChanged -= OnLeadershipChanged;
         RaftProbe.Dispose();
         addresses.Dispose();
     }
+
+    private void UsePasswords(NodeConfiguration node) => Raft.Passwords?.Use(node.Raft.Password!, node.Raft.SecondPassword);
 
     private void OnLeadershipChanged(LeadershipChange change) => Mailbox.Wake();
 }

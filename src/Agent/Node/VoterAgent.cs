@@ -12,7 +12,7 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>What data nodes and witnesses answer alike: proposals, reads, and the members of the Raft group.</summary>
-public abstract partial class VoterAgent
+public abstract partial class VoterAgent : ISecretsCheck
 {
     /// <summary>For how long an agent that ends waits for each of its parts.</summary>
     private protected static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
@@ -91,11 +91,19 @@ public abstract partial class VoterAgent
     public Task<OperationResult> TransferRaftLeadershipAsync(string nameOrAddress, CancellationToken cancellation) =>
         operations.TransferAsync(nameOrAddress, cancellation);
 
+    /// <inheritdoc/>
+    public virtual Task<LoadedSecret[]> CheckSecretsAsync(CancellationToken cancellation)
+    {
+        string[] fingerprints = Voter.Raft.Passwords?.Fingerprints() ?? [];
+        return Task.FromResult<LoadedSecret[]>([new("raft", fingerprints.ElementAtOrDefault(0), fingerprints.ElementAtOrDefault(1))]);
+    }
+
     /// <summary>Reads certificates and configuration files again; with any problem the configuration in force stays.</summary>
     private protected OperationResult ReloadFiles(Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>>? check = null)
     {
         if (Voter.Raft.ReloadCertificates() is { } unusable) return new(false, $"the configuration was not reloaded: {unusable}");
-        ConfigurationResult read = Voter.Configuration.Reload(check);
+        ConfigurationResult read = Voter.Configuration.Reload(
+            next => check?.Invoke(next) is { Count: > 0 } problems ? problems : CheckRaftPasswords(next));
         return read.Configuration is null
             ? new(false, $"the configuration was not reloaded: {string.Join("; ", read.Problems)}")
             : new(true, "reload scheduled");
@@ -121,6 +129,16 @@ public abstract partial class VoterAgent
     {
         await Voter.EndAsync();
         await work.WaitAsync(EndLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Runs on the thread of a signal or a request, never in the HA loop, so it may wait for the other nodes.</summary>
+    private ConfigurationProblem[] CheckRaftPasswords(NodeConfiguration next)
+    {
+        if (Voter.Raft.Passwords is not { } passwords || next.Raft.Password is not { } password) return [];
+        var nonVoters = RaftNonVoters.Select(static node => RaftAddress.Parse(node.Address));
+        return passwords.WhyRefusedAsync(password, next.Raft.SecondPassword, nonVoters).GetAwaiter().GetResult() is { } reason
+            ? [next.ProblemAt("raft.password", reason, ConfigurationProblemKind.Conflict)]
+            : [];
     }
 
     /// <summary>A node acts only on a state that was current once since it started: until then only deadlines count.</summary>

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Patroni.Raft.Agent.Configuration;
@@ -23,12 +24,17 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
     public async Task<HttpResponseMessage> PostAsync(string url, byte[] json, CancellationToken cancellation)
     {
         CtlSettings ctl = configuration.Current.Ctl;
-        using var request = new HttpRequestMessage(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
-        request.Content.Headers.ContentType = new("application/json");
         // With the cluster's secret the request is signed; a password is not shown to whoever reads along.
-        if (nodeKey is null && ctl.Authentication is { } user)
-            request.Headers.Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.Username}:{user.Password}")));
-        return await Client(ctl).SendAsync(request, cancellation);
+        for (BasicCredentials? user = nodeKey is null ? ctl.Authentication : null; ; user = user.Second)
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
+            request.Content.Headers.ContentType = new("application/json");
+            if (user is not null)
+                request.Headers.Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.Username}:{user.Password}")));
+            HttpResponseMessage answer = await Client(ctl).SendAsync(request, cancellation);
+            if (answer.StatusCode != HttpStatusCode.Unauthorized || user?.Second is null) return answer;
+            answer.Dispose();
+        }
     }
 
     /// <inheritdoc/>

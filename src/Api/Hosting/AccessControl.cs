@@ -37,7 +37,7 @@ internal sealed class AccessControl
     }
 
     /// <summary>Whether operators prove nothing: an allowlist knows their machines, and with them every page that their browsers show.</summary>
-    public bool IsOpen => rules is { ExpectedDigest: null, WantsCertificate: false };
+    public bool IsOpen => rules is { WantsLogin: false, WantsCertificate: false };
 
     /// <summary>Comes before all that asks who sent a request.</summary>
     public Func<RequestDelegate, RequestDelegate> Signatures => signatures.Middleware;
@@ -50,7 +50,7 @@ internal sealed class AccessControl
     public async Task<bool> IsProvenAsync(HttpContext context)
     {
         Rules now = rules;
-        return !(now.WantsCertificate && context.Connection.ClientCertificate is null) && RefuseCredentials(context, now.ExpectedDigest) is null
+        return !(now.WantsCertificate && context.Connection.ClientCertificate is null) && RefuseCredentials(context, now) is null
             && await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State);
     }
 
@@ -61,7 +61,7 @@ internal sealed class AccessControl
     private string UserOf(HttpContext context) =>
         rules.WantsCertificate && context.Connection.ClientCertificate is { } certificate ? certificate.Subject
         : IsFromNode(context) ? "raft.password"
-        : rules.ExpectedDigest is not null ? api.Options.Authentication?.UserName ?? "" : "";
+        : rules.UserOf(context.Request.Headers.Authorization) ?? "";
 
     /// <summary>Lets only entitled operators through.</summary>
     public RequestDelegate ForOperators(RequestDelegate next) => async context =>
@@ -69,7 +69,7 @@ internal sealed class AccessControl
         Rules now = rules;
         if (!await now.Allowlist.AllowsAsync(context.Connection.RemoteIpAddress, api.View.State)) await Reply.Text(context, 403, "Access is denied");
         else if (now.WantsCertificate && context.Connection.ClientCertificate is null) await Reply.Text(context, 403, "client certificate required");
-        else if (RefuseCredentials(context, now.ExpectedDigest) is { } refusal) await Unauthorized(context, refusal, Realm);
+        else if (RefuseCredentials(context, now) is { } refusal) await Unauthorized(context, refusal, Realm);
         else await next(context);
     };
 
@@ -88,7 +88,7 @@ internal sealed class AccessControl
         return context =>
         {
             if (IsFromNode(context)) return next(context);
-            bool proven = rules.ExpectedDigest is not null || (rules.WantsCertificate && context.Connection.ClientCertificate is not null);
+            bool proven = rules.WantsLogin || (rules.WantsCertificate && context.Connection.ClientCertificate is not null);
             return proven || !api.Options.HasClusterSecret ? operators(context) : Unauthorized(context, RefuseNode(context) ?? "not authenticated", NodeRealm);
         };
     }
@@ -105,11 +105,21 @@ internal sealed class AccessControl
         {
             if (IsFromNode(context)) return next(context);
             // A password that can be read on the way would be the key to the group as much as a token.
-            if (rules.ExpectedDigest is not null || RefuseNode(context) is null)
+            if (rules.WantsLogin || RefuseNode(context) is null)
                 return IsPrivate(context) ? operators(context) : Unauthorized(context, RaftNeedsSignature, NodeRealm);
             string anonymous = api.Options.HasClusterSecret ? RaftNeedsSecret : RefuseNode(context) ?? RaftNeedsSecret;
             return Unauthorized(context, ProvesNothing(context) ? anonymous : Wrong(context), NodeRealm);
         };
+    }
+
+    /// <summary>
+    /// Lets through holders of the cluster's secret, and operators who prove themselves. Unlike <see cref="ForRaft"/>, credentials also count over plain
+    /// HTTP, because a cluster with <c>raft.tls</c> has no secret to sign with.
+    /// </summary>
+    public RequestDelegate ForAdministrators(RequestDelegate next)
+    {
+        (RequestDelegate operators, RequestDelegate nodes) = (ForOperators(next), ForRaft(next));
+        return context => IsFromNode(context) || IsOpen ? nodes(context) : operators(context);
     }
 
     private static bool TakesSignatures(PathString path) => path.StartsWithSegments("/raft") || path.StartsWithSegments("/failsafe");
@@ -130,15 +140,12 @@ internal sealed class AccessControl
         return Reply.Text(context, 401, refusal);
     }
 
-    private static string? RefuseCredentials(HttpContext context, byte[]? expectedDigest)
+    private static string? RefuseCredentials(HttpContext context, Rules rules)
     {
-        if (expectedDigest is null) return null;
+        if (!rules.WantsLogin) return null;
         string? header = context.Request.Headers.Authorization;
         if (header is null) return "no auth header received";
-        // Digests of equal length make the comparison constant in time whatever was sent.
-        return header.StartsWith("Basic ", StringComparison.Ordinal) && CryptographicOperations.FixedTimeEquals(Digest(header[6..]), expectedDigest)
-            ? null
-            : "not authenticated";
+        return rules.UserOf(header) is null ? "not authenticated" : null;
     }
 
     private string? RefuseNode(HttpContext context)
@@ -161,12 +168,26 @@ internal sealed class AccessControl
     private static byte[] Digest(string text) => SHA256.HashData(Encoding.UTF8.GetBytes(text));
 
     /// <summary>What the options demand, replaced as a whole: no request is judged by half of the old and half of the new rules.</summary>
-    private sealed record Rules(Allowlist Allowlist, byte[]? ExpectedDigest, bool WantsCertificate, bool TrustsLoopback)
+    private sealed record Rules(Allowlist Allowlist, (string User, byte[] Digest)[] Logins, bool WantsCertificate, bool TrustsLoopback)
     {
+        public bool WantsLogin => Logins.Length > 0;
+
         public static Rules Of(ApiOptions options) => new(
             new(options.Allowlist, options.AllowlistIncludeMembers),
-            options.Authentication is { } user ? Digest(Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.UserName}:{user.Password}"))) : null,
+            [
+                .. new[] { options.Authentication, options.SecondAuthentication }.OfType<ApiCredentials>()
+                    .Select(static user => (user.UserName, Digest(Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.UserName}:{user.Password}"))))),
+            ],
             options.Tls is { VerifyClient: not ClientVerification.None }, options.TrustsLoopback);
+
+        /// <summary>The user whose credentials an Authorization header holds; null if they are wrong.</summary>
+        public string? UserOf(string? header)
+        {
+            if (header?.StartsWith("Basic ", StringComparison.Ordinal) != true) return null;
+            // Digests of equal length make the comparison constant in time whatever was sent.
+            byte[] sent = Digest(header[6..]);
+            return Array.Find(Logins, login => CryptographicOperations.FixedTimeEquals(sent, login.Digest)).User;
+        }
     }
 }
 

@@ -81,6 +81,9 @@ public sealed class ApiClient : IDisposable
     /// <summary>Signs requests below <c>/raft/</c> with the cluster's secret; without it the credentials are sent.</summary>
     public Lazy<NodeKey?>? NodeKey { get; init; }
 
+    /// <summary>Why the file of a password is unusable. Added to the text of a response with status 401.</summary>
+    public string? PasswordProblem { get; init; }
+
     /// <summary>Why something is changed, for the cluster's history; empty when nobody says.</summary>
     public string ChangeReason { get; set; } = "";
 
@@ -320,6 +323,7 @@ public sealed class ApiClient : IDisposable
             using var answer = await http.SendAsync(request, limit.Token);
             // Nodes send UTF-8. ReadAsStringAsync would throw on an unknown charset of another server.
             var text = Encoding.UTF8.GetString(await answer.Content.ReadAsByteArrayAsync(limit.Token));
+            if ((int)answer.StatusCode == 401 && PasswordProblem is not null) text = $"{text.TrimEnd()}; {PasswordProblem}";
             return new((int)answer.StatusCode, text, answer.Headers.ETag?.ToString())
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],

@@ -20,7 +20,7 @@ public sealed class ClusterClient : IDisposable
     /// <param name="warn">Gets what the user must know about an answer.</param>
     public ClusterClient(FoundCluster found, bool insecure, Action<string> warn)
     {
-        Api = new ApiClient(found.Urls, found.Ctl, insecure, found.Origin) { NodeKey = Key(found) };
+        Api = new ApiClient(found.Urls, found.Ctl, insecure, found.Origin) { NodeKey = Key(found), PasswordProblem = found.PasswordProblem };
         Scope = found.Scope;
         this.warn = warn;
     }

@@ -18,6 +18,9 @@ public sealed record FoundCluster(string? Scope, ImmutableArray<Uri> Urls, CtlSe
 {
     /// <summary>The cluster's secret (<c>raft.password</c>), which entitles to see and change the Raft group; <c>null</c> when it is not known.</summary>
     public string? RaftPassword { get; init; }
+
+    /// <summary>Why the file of a password is unusable; <c>null</c> if there is no such file.</summary>
+    public string? PasswordProblem { get; init; }
 }
 
 /// <summary>
@@ -147,7 +150,11 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         var (configuration, problems) = ClientConfiguration.Load(path, variables, directory);
         return configuration is null
             ? throw new CliException(string.Join('\n', problems))
-            : new(configuration.Scope, configuration.Urls, configuration.Ctl, path ?? "the environment") { RaftPassword = configuration.RaftPassword };
+            : new(configuration.Scope, configuration.Urls, configuration.Ctl, path ?? "the environment")
+            {
+                RaftPassword = configuration.RaftPassword,
+                PasswordProblem = configuration.PasswordProblem,
+            };
     }
 
     private static Uri Address(string text, bool isTls)

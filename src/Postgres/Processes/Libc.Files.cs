@@ -14,7 +14,7 @@ internal readonly record struct FileTimes(ulong Inode, long Born, long Changed)
 
 internal static unsafe partial class Libc
 {
-    private const uint StatxCtime = 0x80, StatxBtime = 0x800;
+    private const uint StatxCtime = 0x80, StatxSize = 0x200, StatxBtime = 0x800;
 
     /// <summary>The times of a file; null when it cannot be examined. A symbolic link is not followed.</summary>
     internal static FileTimes? TimesOf(string path)
@@ -22,6 +22,14 @@ internal static unsafe partial class Libc
         byte* buffer = stackalloc byte[256];
         if (Statx(AtFdCwd, path, AtSymlinkNoFollow, StatxIno | StatxCtime | StatxBtime, buffer) != 0) return null;
         return new(*(ulong*)(buffer + 32), (*(uint*)buffer & StatxBtime) == 0 ? 0 : Nanoseconds(buffer + 80), Nanoseconds(buffer + 96));
+    }
+
+    /// <summary>The type bits (S_IFMT) and the size of a file; null when it cannot be examined. Symbolic links are followed.</summary>
+    internal static (int Type, long Bytes)? TypeAndSize(string path)
+    {
+        byte* buffer = stackalloc byte[256];
+        if (Statx(AtFdCwd, path, 0, StatxTypeAndMode | StatxSize, buffer) != 0) return null;
+        return (*(ushort*)(buffer + 28) & 0xF000, *(long*)(buffer + 40));
     }
 
     /// <summary>Locks a file exclusively until the handle is closed. A caller that waits also creates the file.</summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Api;
 using Xunit;
 using YamlDotNet.RepresentationModel;
@@ -32,6 +33,10 @@ public sealed class ManifestTests : IDisposable
         Assert.Equal(
             replicas, shown.Split('\n')
                 .Count(static line => line.Contains("self_addr", StringComparison.Ordinal) && !line.Contains("join", StringComparison.Ordinal)));
+        // The Secret, as the command at the top of the manifest makes it.
+        foreach (Match key in Regex.Matches(text, @"--from-literal=(\w+)="))
+            await System.IO.File.WriteAllTextAsync(Path.Combine(directory, key.Groups[1].Value), "a-secret-that-is-long-enough-for-everybody");
+        string secrets = (string)container["volumeMounts"]!.AsArray().Single(static mount => (string?)mount!["name"] == "secrets")!["mountPath"]!;
         foreach (string node in nodes)
         {
             ProcessStartInfo start = Product.Prepare(directory, Product.Executable[0],
@@ -40,7 +45,7 @@ public sealed class ManifestTests : IDisposable
                 $"postgresql.bin_dir={Product.PostgresBinaries}",
                 "--set", $"postgresql.data_dir={directory}/data", "--set", $"raft.data_dir={directory}/raft",
             ]);
-            foreach ((string name, string value) in Variables(container, node)) start.Environment[name] = value;
+            foreach ((string name, string value) in Variables(container, node)) start.Environment[name] = value.Replace(secrets, directory);
             Printed said = await Shell.ToEndAsync(start, "", Wait.Seconds);
             Assert.True(said.ExitCode == 0 && said.Output.Contains($"configuration of {node} is valid", StringComparison.Ordinal),
                 $"{node}: {said.Output}{said.Error}");
@@ -85,11 +90,10 @@ public sealed class ManifestTests : IDisposable
                     .OfType<string>(), target => Assert.Contains(target, ports));
         }
 
-        // The members' names are those that the headless service gives, and passwords those of the command at the top.
+        // The members' names are those that the headless service gives.
         Assert.Equal("None", (string?)Find("Service", (string)Find("StatefulSet", "main")["spec"]!["serviceName"]!)["spec"]!["clusterIP"]);
-        Assert.All(
-            ((JsonArray)Pod("StatefulSet")["containers"]![0]!["env"]!).Select(static variable => variable!["valueFrom"]?["secretKeyRef"]).OfType<JsonNode>(),
-            secret => Assert.Contains($"--from-literal={secret["key"]}=", text, StringComparison.Ordinal));
+        Assert.Contains($"secret generic {Pod("StatefulSet")["volumes"]!.AsArray().Select(static one => one!["secret"]?["secretName"]).OfType<JsonNode>().Single()} ",
+            text, StringComparison.Ordinal);
         Assert.Contains($"--uid {Pod("StatefulSet")["securityContext"]!["runAsUser"]} ", Repository.Read("packaging/Containerfile"), StringComparison.Ordinal);
     }
 
@@ -107,8 +111,7 @@ public sealed class ManifestTests : IDisposable
         Dictionary<string, string> all = [];
         foreach (JsonNode? variable in (JsonArray)container["env"]!)
         {
-            string value = (string?)variable!["value"]
-                ?? ((string?)variable["valueFrom"]!["fieldRef"]?["fieldPath"] == "metadata.name" ? pod : "a-secret-that-is-long-enough-for-everybody");
+            string value = (string?)variable!["valueFrom"]?["fieldRef"]?["fieldPath"] == "metadata.name" ? pod : (string)variable["value"]!;
             foreach ((string name, string known) in all) value = value.Replace($"$({name})", known, StringComparison.Ordinal);
             all.Add((string)variable["name"]!, value);
         }
