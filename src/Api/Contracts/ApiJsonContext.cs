@@ -31,6 +31,7 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(TrendResponse))]
 [JsonSerializable(typeof(RaftIdentityResponse))]
 [JsonSerializable(typeof(RaftMembersResponse))]
+[JsonSerializable(typeof(SecretsResponse))]
 [JsonSerializable(typeof(RemoveClusterRequest))]
 [JsonSerializable(typeof(FailsafeRequest))]
 [JsonSerializable(typeof(SwitchoverRequest))]

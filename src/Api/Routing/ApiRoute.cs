@@ -19,6 +19,8 @@ internal enum RouteAccess
     Promise,
     /// <summary>Holders of the cluster's secret, and authenticated operators.</summary>
     RaftGroup,
+    /// <summary>As <see cref="RaftGroup"/>, but credentials also count over plain HTTP. Only for reading.</summary>
+    Administrator,
     /// <summary>Other agents.</summary>
     Node,
 }
@@ -73,6 +75,7 @@ internal sealed record ApiRoute(ImmutableArray<string> Methods, string Path, Rou
             case RouteAccess.Operator: routes.MapUnsafe(api.Access, Methods.Single(), Path, run); break;
             case RouteAccess.Promise: routes.MapPromise(api.Access, Methods.Single(), Path, run); break;
             case RouteAccess.RaftGroup: routes.MapRaftGroup(api.Access, Methods.Single(), Path, run); break;
+            case RouteAccess.Administrator when Methods is ["GET"]: routes.MapMethods(Path, Methods, api.Access.ForAdministrators(run)); break;
             case RouteAccess.Node: routes.MapNode(api.Access, Methods.Single(), Path, run); break;
             default: throw new InvalidOperationException($"The route {Path} has the unknown access rule {Access}.");
         }

@@ -226,6 +226,9 @@ internal static class RouteTable
             .About("Remove a voter.")
             .Takes(new RouteParameter("path", "member", "Name or Raft address of the voter.")).Takes<RemoveVoterRequest>(isRequired: false)
             .Returns(200, "Removed.").Returns(Invalid, NotRaftLeader, Unavailable),
+        Route("GET", "/raft/secrets", Administrator, SecretEndpoints.Get)
+            .About("Fingerprints of the passwords that this node has loaded. Used by patroni-raft secrets.")
+            .Returns<SecretsResponse>("The fingerprints, and the password that each role has in this node's PostgreSQL."),
         Route("POST", "/raft/transfer", RaftGroup, RaftEndpoints.Transfer)
             .About("Change the Raft leader. The primary does not change.")
             .Takes<TransferRequest>()

@@ -21,6 +21,7 @@ internal static class HelpExamples
         "explain --timeline 5",
         "events --since 2h",
         "events --follow --format json",
+        "secrets",
         "slots",
         "slots --drop old_subscriber",
         "check cluster_has_leader",

@@ -11,7 +11,7 @@ internal static class HelpGroups
         ("Run and set up a node", ["run", "witness", "migrate", "completion"]),
         ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "check", "version"]),
         ("Connect to PostgreSQL", ["dsn", "query"]),
-        ("Change the configuration", ["show-config", "edit-config", "reload"]),
+        ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
         ("Maintain members", ["restart", "reinit", "maintenance", "fence", "unfence", "flush"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),

@@ -76,7 +76,7 @@ internal static class OpenApiGenerator
     {
         RouteAccess.Open => ([], []),
         RouteAccess.Operator or RouteAccess.OpenOrOperator => (["basic"], [Unauthorized, Forbidden]),
-        RouteAccess.Promise or RouteAccess.RaftGroup => (["basic", "node"], [Unauthorized, Forbidden]),
+        RouteAccess.Promise or RouteAccess.RaftGroup or RouteAccess.Administrator => (["basic", "node"], [Unauthorized, Forbidden]),
         RouteAccess.Node => (["node"], [Unauthorized]),
         _ => throw new ArgumentOutOfRangeException(nameof(access)),
     };

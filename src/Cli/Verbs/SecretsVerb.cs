@@ -1,0 +1,49 @@
+using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Output;
+using Command = System.CommandLine.Command;
+
+namespace Patroni.Raft.Cli.Verbs;
+
+/// <summary><c>secrets</c>: whether all members have loaded the same passwords.</summary>
+internal static class SecretsVerb
+{
+    public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
+    {
+        var name = ClusterVerb.ClusterName();
+        var command = new Command("secrets", "Compare the passwords that the members have loaded") { name };
+        root.Subcommands.Add(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            using var opened = cluster;
+            // The Raft group, because the list of members lacks the witnesses.
+            var group = await GroupSurvey.TakeAsync(cluster.Api, stop);
+            var answers = await Task.WhenAll(group.Voters.Concat(group.NonVoters).Select(async member =>
+            {
+                var answer = member.Api is null ? null : await cluster.Api.TryGetAsync(member.Api, "/raft/secrets", stop);
+                return (member.Name, Answer: answer, Loaded: answer?.As<SecretsResponse>());
+            }));
+            var comparison = new SecretComparison(from one in answers where one.Loaded is not null select (one.Name, one.Loaded));
+            terminal.Output.Write(comparison.Table(view.Scope));
+            string[] problems =
+            [
+                .. from one in answers where one.Loaded is null select $"{one.Name} {WhyUnknown(one.Answer)}",
+                .. comparison.Problems,
+            ];
+            foreach (string problem in problems) terminal.Error.WriteLine(problem);
+            if (problems.Length == 0) terminal.Output.WriteLine("All members have loaded the same passwords.");
+            return problems.Length == 0 ? 0 : 1;
+        });
+    }
+
+    private static string WhyUnknown(ApiAnswer? answer) => answer switch
+    {
+        null => "does not answer. Start its agent, or remove the member, before you change a password.",
+        { Status: 401 or 403 } => $"refused the request ({answer.Body}). Use -c FILE with a raft.password that this member has loaded. "
+            + "Without raft.password, the command needs the credentials of the REST API.",
+        { Status: 404 } => "runs a version without second_password. Upgrade its agent first.",
+        _ => $"sent an unexpected response (HTTP {answer.Status}). Check its agent log.",
+    };
+}
