@@ -56,6 +56,7 @@ nav:
       - standby-cluster.md
       - slots.md
       - security.md
+      - secrets.md
       - monitoring.md
       - kubernetes.md
       - scripts.md

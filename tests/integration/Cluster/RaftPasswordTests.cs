@@ -15,7 +15,7 @@ public sealed class RaftPasswordTests
         TestNode primary = await cluster.PrimaryAsync();
         int postmaster = primary.PostmasterId();
 
-        // The manual's steps for changing the password.
+        // All agents are stopped, so that they start with the sample password.
         Assert.Equal(0, (await RunAsync("pause", "--wait")).ExitCode);
         foreach (TestNode node in cluster.Nodes)
         {
