@@ -19,6 +19,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Routing;
 using Patroni.Raft.Api.Ui;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Api;
 
@@ -92,7 +93,7 @@ public sealed class ApiHost : IAsyncDisposable
         try
         {
             await app.StartAsync(cancellation);
-            _ = api.Trend.RunAsync(api);
+            _ = api.Trend.RunAsync(() => api.View.State, api.Options.Clock, api.Stopping);
             return new(app, api, certificates);
         }
         catch (Exception error)

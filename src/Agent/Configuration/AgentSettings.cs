@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -105,7 +106,7 @@ public static class AgentSettings
             Security = raft switch
             {
                 { Tls: { } tls } => RaftSecurity.Certificates(tls.CertFile, tls.KeyFile, tls.CaFile),
-                { Password: { } password } => RaftSecurity.Password(password, node.Scope),
+                { Password: { } password } => RaftSecurity.Password(password, node.Scope, raft.SecondPassword),
                 _ => RaftSecurity.None,
             },
             ElectionTimeoutLower = raft.ElectionTimeoutLower,

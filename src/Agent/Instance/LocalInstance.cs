@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -25,8 +26,8 @@ public sealed class LocalInstance : IAsyncDisposable
     public LocalInstance(PostgresSettings settings, GuardKeeper guard, ILoggerFactory loggers)
     {
         this.loggers = loggers;
-        Controller = new(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
-            loggers.CreateLogger<InstanceController>(), guard);
+        Controller = guard.CreateController(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
+            loggers.CreateLogger<InstanceController>());
         parts = Make(settings);
     }
 

@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.State;
@@ -57,7 +58,7 @@ public sealed partial class StrayWatch(NodeConfiguration node, GuardCommand guar
         PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         // Its own agent keeps it.
         if (AgentLock.WhoHas(settings.DataDir) is not null) return;
-        using var guard = new GuardKeeper(settings.DataDir, guardCommand, loggers.CreateLogger<GuardKeeper>());
+        using var guard = new GuardKeeper(settings.DataDir, guardCommand, loggers.CreateLogger(GuardKeeper.LoggerName));
         await using var instance = new LocalInstance(settings, guard, loggers);
         using var owner = new OwnerKeeper(() => settings.DataDir, node.Name, static () => { }, loggers.CreateLogger<OwnerKeeper>());
         var observer = new InstanceObserver(instance, node.Name, owner);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Slots;
@@ -104,13 +105,6 @@ public sealed record NodeSnapshot
     public bool IsPrimary(long nowMs) =>
         HoldsLease(nowMs) && State.Leadership is Led && Report is { Role: PostgresRole.Primary, State: PostgresState.Running };
 }
-
-/// <summary>The addresses that follow the primary, as of one node.</summary>
-/// <param name="Addresses">All of them.</param>
-/// <param name="Here">Those that are up at this node.</param>
-/// <param name="FreeInMs">How long this primary waits for them, because a former lease may still run elsewhere, in milliseconds; 0 when it does not.</param>
-/// <param name="Problem">What is wrong with them; empty when nothing is.</param>
-public sealed record VipView(ImmutableArray<string> Addresses, ImmutableArray<string> Here, long FreeInMs, string Problem);
 
 /// <summary>How far the synchronous set is.</summary>
 /// <param name="Progress">What the core says.</param>

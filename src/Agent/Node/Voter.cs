@@ -4,8 +4,9 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.Postgres;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -29,8 +30,9 @@ internal sealed class Voter : IDisposable
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
         addresses = new(cluster);
-        Votes = new(this);
+        Votes = new(configuration, raft, Self, loggers.CreateLogger<VoteManager>(), Ending);
         cluster.Changed += Mailbox.Wake;
+        configuration.Reloaded += UsePasswords;
         raft.LeadershipChanged += OnLeadershipChanged;
     }
 
@@ -73,10 +75,13 @@ internal sealed class Voter : IDisposable
     public void Dispose()
     {
         Cluster.Changed -= Mailbox.Wake;
+        Configuration.Reloaded -= UsePasswords;
         Raft.LeadershipChanged -= OnLeadershipChanged;
         RaftProbe.Dispose();
         addresses.Dispose();
     }
+
+    private void UsePasswords(NodeConfiguration node) => Raft.Passwords?.Use(node.Raft.Password!, node.Raft.SecondPassword);
 
     private void OnLeadershipChanged(LeadershipChange change) => Mailbox.Wake();
 }

@@ -1,5 +1,4 @@
 using Patroni.Raft.Agent.Configuration;
-using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 
 namespace Patroni.Raft.Cli.Node;
@@ -17,6 +16,7 @@ internal static class ApiSettings
             Host = rest.Listen.Host,
             Port = rest.Listen.Port,
             Authentication = rest.Authentication is { } user ? new(user.Username, user.Password) : null,
+            SecondAuthentication = rest.Authentication?.Second is { } second ? new(second.Username, second.Password) : null,
             Tls = rest.CertFile is { } certificate
                 ? new(certificate, rest.KeyFile, rest.KeyFilePassword, rest.CaFile, rest.VerifyClient switch
                 {

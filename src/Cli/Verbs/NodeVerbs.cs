@@ -1,9 +1,10 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Node;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.Postgres.Addresses;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
@@ -37,7 +38,7 @@ internal static class NodeVerbs
         {
             if (parsed.GetValue(version))
             {
-                terminal.Output.WriteLine("patroni-raft " + CommandLine.Version);
+                terminal.Output.WriteLine("patroni-raft " + ProgramVersion.Current);
                 return 0;
             }
 

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Configuration;
@@ -78,7 +77,7 @@ public static class HbaLockout
 
     private static HbaLogin LoginOf(PostgresSettings settings)
     {
-        PostgresAddress local = LocalServer.LocalAddress(settings);
+        PostgresAddress local = ConfiguredAddress.Of(settings);
         bool socket = local.Host.StartsWith('/');
         IPAddress? from = !socket && IPAddress.TryParse(local.Host, out IPAddress? known) ? SourceFor(known) : null;
         return new(settings.Superuser.Username, settings.Database, socket, from,

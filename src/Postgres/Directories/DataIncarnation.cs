@@ -1,5 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;
@@ -117,6 +119,6 @@ public static class DataIncarnation
         string managed = isManaged ? ManagedLine + "\n" : group.Length > 0 ? "\n" : "";
         DurableFile.Write(Path.Combine(dataDir, FileName),
             string.Create(CultureInfo.InvariantCulture, $"{incarnation.Value:x16}\n{self.Value}\n{managed}{(group.Length > 0 ? group + "\n" : "")}"),
-            DataDirectory.ModeOfFiles(dataDir));
+            DataFileMode.Of(dataDir));
     }
 }

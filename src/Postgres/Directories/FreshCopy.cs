@@ -1,3 +1,5 @@
+using Patroni.Raft.Linux;
+
 namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>
@@ -14,7 +16,7 @@ internal static class FreshCopy
     {
         string folder = Path.Combine(dataDir, Folder);
         Directory.CreateDirectory(folder, File.GetUnixFileMode(dataDir));
-        DurableFile.Write(Path.Combine(folder, FileName), "", DataDirectory.ModeOfFiles(dataDir));
+        DurableFile.Write(Path.Combine(folder, FileName), "", DataFileMode.Of(dataDir));
     }
 
     /// <summary>Whether a directory is one.</summary>

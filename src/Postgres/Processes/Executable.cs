@@ -1,5 +1,5 @@
 using System.Text;
-using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

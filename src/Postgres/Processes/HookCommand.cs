@@ -1,4 +1,4 @@
-using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Postgres.Processes;
 

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Processes;
@@ -36,12 +36,6 @@ public sealed partial class InstanceController : IDisposable
     /// <param name="logger">Log.</param>
     public InstanceController(string dataDir, string serverBinary, string logFile, ILogger<InstanceController> logger)
         : this(dataDir, serverBinary, logFile, logger, new DirectLauncher(dataDir))
-    {
-    }
-
-    /// <summary>Makes a controller whose PostgreSQL is launched and promoted by its guard.</summary>
-    public InstanceController(string dataDir, string serverBinary, string logFile, ILogger<InstanceController> logger, GuardKeeper guard)
-        : this(dataDir, serverBinary, logFile, logger, (ILauncher)guard)
     {
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
@@ -78,7 +79,7 @@ public sealed class ForeignTimelines(PostgresSettings settings)
         ? await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, Limit, cancellation)
         : null;
 
-    private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataDirectory.ModeOfFiles(settings.DataDir));
+    private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataFileMode.Of(settings.DataDir));
 
     private string FileOf(TimelineId timeline) => Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(timeline));
 }

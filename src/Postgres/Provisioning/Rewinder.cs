@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
@@ -169,6 +171,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         // A repeated run may change the control file again.
         if (Work() is { IsSealed: true } earlier) (earlier with { IsSealed = false }).Write(settings.StateDirectory);
         string passFile = Path.Combine(settings.StateDirectory, "rewind-pgpass");
+        // The role's password may have changed during a long crash recovery.
+        await using (LocalServer server = LocalServer.ForRewind(leader, settings, TimeSpan.FromSeconds(5)))
+            await server.ChoosePasswordAsync(replicates: false, cancellation);
         PassFile.Write(passFile, [new(leader, settings.RewindCredentials)]);
         ToolResult result;
         try

@@ -1,10 +1,12 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
+using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Guard.Protocol;
+using Patroni.Raft.Guard.Server;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.Postgres.Guard.Protocol;
-using Patroni.Raft.Postgres.Guard.Server;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -160,8 +162,8 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         await File.WriteAllTextAsync(program, $"#!/bin/bash\n(cd / && exec sleep 3600) &\necho $! >{told}.new\nmv {told}.new {told}\nwait\n");
         File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         await Wait.UntilAsync("the guard", () => guarded.Keeper.Pid is not null);
-        using var controller = new InstanceController(
-            guarded.Instance.Settings.DataDir, program, guarded.Instance.Controller.LogFile, NullLogger<InstanceController>.Instance, guarded.Keeper);
+        using var controller = guarded.Keeper.CreateController(
+            guarded.Instance.Settings.DataDir, program, guarded.Instance.Controller.LogFile, NullLogger<InstanceController>.Instance);
         Postmaster server = Assert.IsType<LaunchResult.Launched>(controller.Launch(new(LaunchMode.Primary, Epoch, []))).Postmaster;
         await Wait.UntilAsync("its child", () => File.Exists(told));
         int child = int.Parse((await File.ReadAllTextAsync(told)).Trim(), System.Globalization.CultureInfo.InvariantCulture);
@@ -538,7 +540,7 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
         public static GuardKeeper KeeperOf(string dataDir, string? version = null)
         {
             string[] product = Product.Executable;
-            return new(dataDir, new(Patroni.Raft.Postgres.Provisioning.ShellWords.Resolve(product[0]), [.. product[1..]]),
+            return new(dataDir, new(ShellWords.Resolve(product[0]), [.. product[1..]]),
                 NullLogger<GuardKeeper>.Instance, version);
         }
 

@@ -4,6 +4,7 @@ using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
@@ -381,7 +382,7 @@ public sealed class ProvisioningTests
                 + $"'{arguments}.new'; mv '{arguments}.new' '{arguments}'\n");
         File.SetUnixFileMode(script, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         PostgresSettings settings = a.Settings with { Callbacks = new() { OnStart = script, OnRoleChange = script } };
-        Callbacks callbacks = new(NullLogger<Callbacks>.Instance);
+        Callbacks callbacks = new(NullLoggerFactory.Instance);
         callbacks.Run(settings, new(CallbackAction.OnStart, CallbackRole.Replica));
         await UntilAsync(() => File.Exists(sleeper));
         int pid = int.Parse(await File.ReadAllTextAsync(sleeper));
