@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;

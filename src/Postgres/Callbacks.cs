@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Actions;
 
 namespace Patroni.Raft.Postgres;
 

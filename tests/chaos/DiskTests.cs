@@ -2,7 +2,7 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Slots;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;

@@ -1,6 +1,8 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;

@@ -1,6 +1,6 @@
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Simulation;

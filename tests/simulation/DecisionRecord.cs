@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Simulation;

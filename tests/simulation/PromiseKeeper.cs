@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

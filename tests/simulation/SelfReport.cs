@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Simulation;

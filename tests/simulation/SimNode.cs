@@ -1,6 +1,10 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -136,7 +140,7 @@ internal sealed class SimNode : SimHost
     private void Turn()
     {
         Hypervisor.ClocksAreRead();
-        if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, NodeDecisions.ContextOf(State));
+        if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
         Observed seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
         NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
@@ -304,7 +308,7 @@ internal sealed class SimNode : SimHost
                 if (Pg.Server(0) is ServerStopped) Carry(Core.Step(new ProvenStopped(release.Command)));
                 break;
             case Fence fence:
-                BeginFence(fence.GivesUpStart, NodeDecisions.ContextOf(State));
+                BeginFence(fence.GivesUpStart, ActionContexts.ContextOf(State));
                 break;
             case RefuseRequest:
                 Request = NodeRequest.None;
@@ -336,7 +340,7 @@ internal sealed class SimNode : SimHost
                 break;
             case RunAction run:
                 if (executor.Running is { } running) throw new InvariantViolation("core", $"{run.Action.Kind} is ordered while {running.Kind} runs");
-                Begin(run.Action, NodeDecisions.ContextOf(State));
+                Begin(run.Action, ActionContexts.ContextOf(State));
                 break;
             default:
                 throw new InvariantViolation("core", $"{effect} has no executor");
@@ -345,7 +349,7 @@ internal sealed class SimNode : SimHost
 
     private void Begin(NodeAction action, string context)
     {
-        string? unprotected = NodeDecisions.NeedsWatchdog(action, State.Settings) ? Watchdog.Activate() : null;
+        string? unprotected = FencingDecisions.NeedsWatchdog(action, State.Settings) ? Watchdog.Activate() : null;
         NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
         world.Trace.Add(world.Now, Name.Value, output.IsVetoed ? $"{action} does not begin without the watchdog: {unprotected}" : $"{action} begins");
         if (output.IsVetoed)

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Simulation;

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 
 namespace Patroni.Raft.Simulation;
 

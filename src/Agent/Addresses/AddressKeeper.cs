@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Addresses;

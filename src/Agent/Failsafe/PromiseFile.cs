@@ -3,7 +3,7 @@ using System.IO.Hashing;
 using System.Text;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Failsafe;

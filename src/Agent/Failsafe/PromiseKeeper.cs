@@ -1,7 +1,7 @@
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

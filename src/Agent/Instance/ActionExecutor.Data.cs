@@ -4,7 +4,8 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 

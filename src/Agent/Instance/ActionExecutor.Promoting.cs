@@ -4,8 +4,10 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.Synchronous;
 
 namespace Patroni.Raft.Agent.Instance;

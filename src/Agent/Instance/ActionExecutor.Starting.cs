@@ -4,7 +4,9 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
@@ -95,7 +97,7 @@ public sealed partial class ActionExecutor
     /// <summary>A standby may wait for WAL of its upstream before it is ready: when another leads meanwhile, it is decided anew what becomes of it.</summary>
     private async Task<StartProgress> WaitStartedAsync(Postmaster postmaster, LaunchMode mode, TimeSpan patience, CancellationToken cancellation)
     {
-        string? Leadership() => CurrentState?.Invoke() is { } state ? NodeDecisions.ContextOf(state) : null;
+        string? Leadership() => CurrentState?.Invoke() is { } state ? ActionContexts.ContextOf(state) : null;
         long endsMs = BootClock.NowMs + (long)patience.TotalMilliseconds;
         string? before = Leadership();
         while (true)

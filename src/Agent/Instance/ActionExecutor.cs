@@ -9,7 +9,9 @@ using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -177,7 +179,7 @@ public sealed partial class ActionExecutor(
         if (upstream == RemotePrimary.Name) return new(remote is not null ? await UpstreamOfAsync(remote, cancellation) : null);
         if (upstream == RemotePrimary.WithoutSlot) return new(remote is not null ? await UpstreamOfAsync(remote, cancellation) with { SlotName = null } : null);
         if (upstream is not { } name || AddressOf(context.State, name) is not { } address)
-            return new(remote is not null && NodeDecisions.AppliesLate(context.State) ? RemoteServers.DelayOf(remote) : null);
+            return new(remote is not null && RecoveryDecisions.AppliesLate(context.State) ? RemoteServers.DelayOf(remote) : null);
         // An election winner catches up from a replica, which has no slot for the winner with member_slots_ttl: 0.
         bool catchesUp = context.State is { IsStandbyCluster: false, Leadership: Elected won } && won.Lease.Holder == self;
         return new(new Upstream { Address = address, SlotName = instance.Settings.UseSlots && !catchesUp ? Slots.NameOf(self) : null });
@@ -230,10 +232,10 @@ public sealed partial class ActionExecutor(
             if (!wasPrimary || proof is null || DataDirectory.NewestWal(instance.Settings.DataDir) > context.State.LatestPromotion?.Timeline) return;
         }
         progress("archiving WAL left from this node's time as primary");
-        string led = NodeDecisions.ContextOf(context.State);
+        string led = ActionContexts.ContextOf(context.State);
         // Who cancels the action does not mean the file that archive_command is at: half of it would stay in the archive.
         ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof,
-            () => cancellation.IsCancellationRequested || NodeDecisions.ContextOf(CurrentState?.Invoke() ?? context.State) != led, CancellationToken.None);
+            () => cancellation.IsCancellationRequested || ActionContexts.ContextOf(CurrentState?.Invoke() ?? context.State) != led, CancellationToken.None);
         Log(result);
         cancellation.ThrowIfCancellationRequested();
     }

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

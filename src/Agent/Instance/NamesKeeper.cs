@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
 
 namespace Patroni.Raft.Agent.Instance;

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;

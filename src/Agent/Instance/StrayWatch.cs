@@ -6,7 +6,9 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Instance;

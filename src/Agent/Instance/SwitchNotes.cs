@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;

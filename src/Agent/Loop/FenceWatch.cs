@@ -1,5 +1,6 @@
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Agent.Loop;
 

@@ -1,4 +1,6 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Agent.Loop;
 

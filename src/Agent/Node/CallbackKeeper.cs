@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Agent.Node;
 

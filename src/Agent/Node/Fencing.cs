@@ -4,8 +4,11 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Client;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Agent.Node;
 

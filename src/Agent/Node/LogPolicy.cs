@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;

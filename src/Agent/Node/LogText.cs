@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;

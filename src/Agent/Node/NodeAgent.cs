@@ -8,6 +8,9 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
@@ -108,7 +111,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             ? await new RestoredCopy(parts.Instance.Settings).ReadFinishedAsync(cancellation)
             : (null, null);
         if (problem is not null) return new(false, problem);
-        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, NodeDecisions.WhyNotCurrent);
+        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, ReadinessDecisions.WhyNotCurrent);
         parts.Actions.RereadData(parts.Looks.Latest);
         if (parts.Requests.AskRestart(timeout, restored) is not { } pending) return InProgress(ActionKind.Restart);
         Voter.Mailbox.Wake();
@@ -131,7 +134,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <inheritdoc/>
     public async Task<OperationResult> ReinitializeAsync(bool force, bool fromLeader, CancellationToken cancellation)
     {
-        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, NodeDecisions.WhyNotCurrent);
+        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, ReadinessDecisions.WhyNotCurrent);
         ClusterState state = Voter.Cluster.Current.State;
         if (state.Leader == Voter.Self) return new(false, "I am the leader, can not reinitialize");
         if (state.Leadership is not Led) return new(false, "Cluster has no leader, can not reinitialize");

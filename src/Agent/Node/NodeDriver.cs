@@ -4,9 +4,13 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 
@@ -82,7 +86,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         parts.Awaited.Forget();
         if (order.Step != ConfigurationStep.Files) return;
         var context = new ActionContext(state, seen.Status, default, default);
-        parts.Actions.Launch(ActionKind.Follow, null, NodeDecisions.ContextOf(state),
+        parts.Actions.Launch(ActionKind.Follow, null, ActionContexts.ContextOf(state),
             async running => parts.Configuration.Rewritten(await parts.Executor.ReconfigureAsync(order.Upstream, context, running.Token)),
             failure =>
             {
@@ -143,7 +147,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
                 parts.Actions.Running?.Cancel();
                 break;
             case Fence order:
-                parts.Fencing.Begin(order.GivesUpStart, NodeDecisions.ContextOf(view.State));
+                parts.Fencing.Begin(order.GivesUpStart, ActionContexts.ContextOf(view.State));
                 break;
             case RefuseRequest refusal:
                 parts.Requests.Refuse(refusal.Reason);
@@ -188,7 +192,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     {
         // An action may replace the directory, which must find it empty.
         parts.Looks.Observer.Want(ManagedMark.Keep);
-        string? unprotected = NodeDecisions.NeedsWatchdog(action, view.State.Settings) ? parts.Watchdog.Activate(view.State.Settings) : null;
+        string? unprotected = FencingDecisions.NeedsWatchdog(action, view.State.Settings) ? parts.Watchdog.Activate(view.State.Settings) : null;
         var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
             (view.Data as PresentData)?.Incarnation ?? default)
         { FeedStandbys = view.FeedStandbys };
@@ -202,7 +206,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         parts.Requests.Began(action);
         Carry(output, view);
         Task copyWritten = parts.Configuration.CopyWritten;
-        parts.Actions.Launch(action.Kind, action.CopiedLeader, NodeDecisions.ContextOf(view.State),
+        parts.Actions.Launch(action.Kind, action.CopiedLeader, ActionContexts.ContextOf(view.State),
             async running =>
             {
                 if (running.ReplacesData) await copyWritten.WaitAsync(running.Token);

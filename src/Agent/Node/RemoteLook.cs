@@ -2,7 +2,8 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;

@@ -6,7 +6,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;

@@ -3,7 +3,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;

@@ -4,8 +4,9 @@ using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;

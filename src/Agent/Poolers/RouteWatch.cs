@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Poolers;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Poolers;

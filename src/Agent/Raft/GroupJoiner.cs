@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 
 namespace Patroni.Raft.Agent.Raft;
 

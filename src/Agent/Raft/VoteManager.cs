@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Raft;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

@@ -3,7 +3,9 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;

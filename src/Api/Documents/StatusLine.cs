@@ -1,6 +1,6 @@
 using System.Numerics;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

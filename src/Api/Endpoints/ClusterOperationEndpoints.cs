@@ -18,7 +18,8 @@ internal static class ClusterOperationEndpoints
     public static Task List(HttpContext context, ApiContext api)
     {
         ClusterState state = api.View.State;
-        return Reply.Json(context, new OperationsResponse(state.FeatureLevel >= Operation.Level, [.. (state.Operations ?? []).Select(one => Info(api, one, state))]));
+        return Reply.Json(context,
+            new OperationsResponse(state.FeatureLevel >= Operation.Level, [.. (state.Operations ?? []).Select(one => Info(api, one, state))]));
     }
 
     /// <summary>Needs a quorum, so that a client that waits is not held by a node that is cut off.</summary>

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -3,7 +3,7 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Handover;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;

@@ -23,7 +23,9 @@ internal static class OperationStarter
         for (int attempt = 1; ; attempt++)
         {
             ClusterState before = await api.ReadAsync(cancellation);
-            var input = new PlanInput(before, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds()) { Site = site?.Leader == before.Leader?.Value ? site : null };
+            var input = new PlanInput(before, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds()) { Site = site?.Leader == before.Leader?.Value
+                ? site
+                : null };
             (OperationPlan plan, Command? command) = OperationRules.Start(kind, parameters, input);
             // An operation must not change the configuration in a way that PATCH /config refuses.
             if (plan is OperationPlan.Ready { With: PatchConfig patch }

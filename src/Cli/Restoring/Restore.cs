@@ -9,7 +9,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Values;
 

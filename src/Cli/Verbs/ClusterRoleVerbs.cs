@@ -95,7 +95,8 @@ internal static class ClusterRoleVerbs
         return 0;
     }
 
-    private static Task<OperationPlanResponse> StartAsync(OperationClient operations, ClusterView view, RoleChange wish, bool isCheck, CancellationToken cancellation) =>
+    private static Task<OperationPlanResponse> StartAsync(OperationClient operations, ClusterView view,
+        RoleChange wish, bool isCheck, CancellationToken cancellation) =>
         wish.Demotion is { } demotion
             ? operations.StartAsync(view, DemotionParameters.Kind, demotion with { Timeout = wish.Patience.TotalSeconds },
                 OperationParameters.Default.DemotionParameters, isCheck, cancellation)

@@ -29,7 +29,9 @@ internal static class LegacyRoleChange
         {
             if (interrupts.Received.IsCompleted || Stopwatch.GetElapsedTime(start) > wish.Patience)
             {
-                throw await GiveUpAsync(cluster, view.Scope, wish, interrupts.Received.IsCompleted ? Stopwatch.GetElapsedTime(start) : wish.Patience, cancellation);
+                throw await GiveUpAsync(cluster, view.Scope, wish, interrupts.Received.IsCompleted
+                    ? Stopwatch.GetElapsedTime(start)
+                    : wish.Patience, cancellation);
             }
 
             await Task.WhenAny(interrupts.Received, Task.Delay(TimeSpan.FromSeconds(1), cancellation));

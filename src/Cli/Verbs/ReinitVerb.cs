@@ -38,7 +38,8 @@ internal static class ReinitVerb
             {
                 foreach (var member in chosen)
                 {
-                    OperationDisplay.Plan(await new OperationClient(cluster).StartAsync(view, ReinitParameters.Kind, new(member, parsed.GetValue(fromLeader), forced),
+                    OperationDisplay.Plan(await new OperationClient(cluster)
+                        .StartAsync(view, ReinitParameters.Kind, new(member, parsed.GetValue(fromLeader), forced),
                         OperationParameters.Default.ReinitParameters, isCheck: true, stop), terminal);
                 }
 

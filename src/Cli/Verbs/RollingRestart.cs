@@ -10,7 +10,8 @@ namespace Patroni.Raft.Cli.Verbs;
 internal static class RollingRestart
 {
     public static async Task<int> RunAsync(
-        ClusterClient cluster, ClusterView view, RollingRestartParameters parameters, bool isCheck, bool force, Terminal terminal, CancellationToken cancellation)
+        ClusterClient cluster, ClusterView view, RollingRestartParameters parameters, bool isCheck, bool force,
+        Terminal terminal, CancellationToken cancellation)
     {
         var operations = new OperationClient(cluster);
         Task<OperationPlanResponse> SendAsync(bool check) =>

@@ -1,5 +1,5 @@
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 
 namespace Patroni.Raft.Postgres.Directories;
 

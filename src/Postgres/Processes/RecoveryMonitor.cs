@@ -1,6 +1,6 @@
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Postgres.Processes;
 

@@ -6,7 +6,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

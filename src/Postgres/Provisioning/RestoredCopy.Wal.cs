@@ -1,6 +1,6 @@
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -6,7 +6,8 @@ using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

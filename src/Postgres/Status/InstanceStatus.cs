@@ -150,7 +150,7 @@ public abstract record StatusResult
     /// <summary>No answer within the limit: hung, stopped or overloaded.</summary>
     public sealed record Unresponsive(TimeSpan After) : StatusResult
     {
-        /// <inheritdoc cref="StateMachine.Decisions.ServerUnresponsive.LockedBy"/>
+        /// <inheritdoc cref="StateMachine.Observations.ServerUnresponsive.LockedBy"/>
         public int? LockedBy { get; init; }
     }
 }

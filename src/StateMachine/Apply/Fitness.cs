@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -16,7 +16,8 @@ internal static class OperationHandlers
         string kind = ApplyContext.Brief(c.Kind);
         if (c.ExpectedVersion != 0 && context.State.Operation is not null
             && Close(context, OperationStatus.Cancelled, $"operation {context.Index} ({kind}) replaced this operation") is { } conflict) return conflict;
-        Operation started = At(new(context.Index, kind, c.Parameters, context.UnixMs, context.State.Lease?.Epoch ?? default, context.By, c.Step), c.Step, context);
+        Operation started = At(new(context.Index, kind, c.Parameters, context.UnixMs, context.State.Lease?.Epoch ?? default, context.By, c.Step),
+            c.Step, context);
         return context.MoveOperation(OperationTrigger.Start, started, new OperationStarted(started.Id, kind, started.Step.Name, c.Step.Node))
             ?? ApplyInner(context, c.With, context.By);
     }
@@ -24,7 +25,9 @@ internal static class OperationHandlers
     public static Outcome Advance(ApplyContext context, AdvanceOperation c)
     {
         Operation? next = context.State.Operation is { } running ? At(running, c.Step, context) : null;
-        return context.MoveOperation(OperationTrigger.Advance, next, next is null ? null : new OperationAdvanced(next.Id, next.Kind, next.Step.Name, c.Step.Node))
+        return context.MoveOperation(OperationTrigger.Advance, next, next is null
+            ? null
+            : new OperationAdvanced(next.Id, next.Kind, next.Step.Name, c.Step.Node))
             ?? ApplyInner(context, c.With, next!.By);
     }
 

@@ -11,7 +11,7 @@ public sealed record RegisterPeer(Peer Peer) : Command
 {
     /// <summary>
     /// Whether <see cref="Peer.IsNonVoter"/> is recorded too. Only the Raft leader sets it, so that a node's own delayed
-    /// registration cannot undo a change of its vote. From feature level <see cref="Decisions.NonVoterRules.Level"/> on.
+    /// registration cannot undo a change of its vote. From feature level <see cref="Members.NonVoterRules.Level"/> on.
     /// </summary>
     public bool SetsVote { get; init; }
 

@@ -1,22 +1,16 @@
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Bootstrap;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Failsafe;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Decisions;
-
-/// <summary>When a node last proposed its routine commands; CLOCK_BOOTTIME milliseconds, 0 for never.</summary>
-/// <param name="RenewedAtMs">Last renewal proposed.</param>
-/// <param name="ProposedEpoch">Under which epoch.</param>
-/// <param name="TouchedAtMs">Last report proposed.</param>
-/// <param name="ClaimedAtMs">Last renewal of the claim proposed.</param>
-public sealed record RoutineMemory(long RenewedAtMs, Epoch ProposedEpoch, long TouchedAtMs, long ClaimedAtMs)
-{
-    /// <summary>Nothing proposed yet.</summary>
-    public static RoutineMemory Empty { get; } = new(0, default, 0, 0);
-}
 
 /// <summary>Routine proposals: they never wait for an action or for SQL, so that a hung PostgreSQL does not lose the lease by itself.</summary>
 public static class RoutineProposals
@@ -28,9 +22,9 @@ public static class RoutineProposals
     public static bool Renews(NodeView view)
     {
         if (!view.StateIsCurrent || view.State.Lease is not { } lease || lease.Holder != view.Self || view.Released?.Epoch == lease.Epoch
-            || lease.Epoch.Generation != view.State.Generation || NodeDecisions.LetsLeaseExpire(view)) return false;
+            || lease.Epoch.Generation != view.State.Generation || DiskDecisions.LetsLeaseExpire(view)) return false;
         // Before its first renewal a leadership permits nothing: not to write, not to change the topology, not to be given on.
-        return view.RenewedEpoch == lease.Epoch || view.Promise is not { } promise || promise.Epoch >= lease.Epoch || !NodeDecisions.IsPromised(view);
+        return view.RenewedEpoch == lease.Epoch || view.Promise is not { } promise || promise.Epoch >= lease.Epoch || !FailsafeRules.IsPromised(view);
     }
 
     /// <summary>The renewal that is due, or null.</summary>
@@ -79,7 +73,7 @@ public static class RoutineProposals
 
     /// <summary>The renewal of the claim to initialize that is due, or null.</summary>
     public static ClaimInitialization? Claim(NodeView view, RoutineMemory memory) =>
-        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.RunningAction == ActionKind.Initialize ? NodeDecisions.KeepClaim(view) : null;
+        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.RunningAction == ActionKind.Initialize ? BootstrapDecisions.KeepClaim(view) : null;
 
     /// <summary>The report of what the guard did, or null. It is made again until the history has it.</summary>
     public static ReportFenced? Fenced(NodeView view) =>

@@ -1,4 +1,5 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -68,7 +69,7 @@ public sealed record ConfigurationWatch(long? Version, bool HasCopies, long DueM
         // Between election and promotion nothing may come before the report of the promotion.
         if (state.Leadership is Elected { Lease: var elected } && elected.Holder == self && server is not ServerStopped) return ConfigurationStep.Later;
         // What may have to be fenced is judged first, and nothing holds that up.
-        if (lease is null && (NodeDecisions.RunsAsPrimary(server) || server is ServerUnresponsive)) return ConfigurationStep.Later;
+        if (lease is null && (ServerFacts.RunsAsPrimary(server) || server is ServerUnresponsive)) return ConfigurationStep.Later;
         return server is ServerStopped || data is not PresentData ? ConfigurationStep.Settings : ConfigurationStep.Files;
     }
 }

@@ -3,7 +3,14 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Elections;
+using Patroni.Raft.StateMachine.Failsafe;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -25,7 +32,7 @@ public sealed partial class NodeCore
         underWay = seen.UnderWay;
         LeaseKeeper proven = state.Lease;
         var outbox = new Outbox(proposer, state, seen.UnderWay);
-        bool hasPostgres = view.Kind == PeerKind.Data, isRefused = NodeDecisions.RefusalOf(view) is not null;
+        bool hasPostgres = view.Kind == PeerKind.Data, isRefused = ReadinessDecisions.RefusalOf(view) is not null;
         bool isRegistered = !isRefused && Register(outbox, seen, view);
         bool renews = hasPostgres && !isRefused && KeepUp(outbox, view);
         PromisedRound? asks = hasPostgres ? KeepFailsafe(outbox, seen, view) : null;
@@ -209,7 +216,7 @@ public sealed partial class NodeCore
         if (view.Promise is { } promise) At(promise.UntilMs);
         if (FailsafeRules.RoundDueMs(view, next.Failsafe) is var round && round > now) At(round);
         if (seen.DataProbe.IsLate(now) || seen.RaftProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
-        if (state.Vacancy?.FormerHolder == self && view.VacancyAtMs + NodeDecisions.YieldMs is var starts && starts > now) At(starts);
+        if (state.Vacancy?.FormerHolder == self && view.VacancyAtMs + ElectionDecisions.YieldMs is var starts && starts > now) At(starts);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.

@@ -1,7 +1,13 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Failsafe;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -74,8 +80,8 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeState st
             Continuity = known.Continuity.Observe(world),
             Stall = known.Stall.Observe(world, seen.PortProbe, seen.LookedMs, seen.Clock.LeaseAtMs, known.Sync.IsFailing(world.NowMs)),
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
-            UnrenewedSinceMs = NodeDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
-            CandidateLag = NodeDecisions.ObserveCandidateLag(known.CandidateLag, world),
+            UnrenewedSinceMs = QuorumDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
+            CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
             Source = known.Source.Observe(world, server),
             Stream = StreamTracker.Observe(known.Stream, world, server),
             Sync = SyncKeeper.Observe(world, known.Sync, seen.LookedMs, seen.Contacts),

@@ -1,6 +1,9 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -101,7 +104,7 @@ public sealed record ConfigUnwritten(long NowMs) : NodeInput;
 /// <param name="Action">The action.</param>
 public sealed record Begins(NodeAction Action) : NodeInput
 {
-    /// <summary>Why the watchdog that <see cref="NodeDecisions.NeedsWatchdog"/> asks for is required and does not run; null when nothing is missing.</summary>
+    /// <summary>Why the watchdog that <see cref="FencingDecisions.NeedsWatchdog"/> asks for is required and does not run; null when nothing is missing.</summary>
     public string? Unprotected { get; init; }
 }
 

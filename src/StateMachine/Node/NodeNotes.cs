@@ -1,4 +1,7 @@
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 
@@ -17,7 +20,7 @@ internal static class NodeNotes
             StallRules.Note(view) is { } stall ? new(ProblemCodes.Stalled, stall) : null,
             view.Server is ServerRefusing refusing ? new(ProblemCodes.RefusesAgent, refusing.Reason) : null,
             decision.IsTrouble ? new(decision.Rule.Id, decision.Reason) : null,
-            NodeDecisions.Failure(view),
+            NodeFailures.Failure(view),
             LongStart(view),
             FailedNames(view),
         ]);

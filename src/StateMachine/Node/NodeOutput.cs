@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,5 +1,9 @@
 using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -46,7 +50,7 @@ internal static class NodeReport
             Problems = ProblemList.Of([.. urgent.Items, .. lasting.Items, slots]),
             DiskTrouble = known.Disks.Reason,
             // A node without either declines elections: whoever hands leadership over must know that before the primary stops.
-            WatchdogFailed = world.Report.WatchdogFailed || NodeDecisions.WhyUnguarded(world) is not null,
+            WatchdogFailed = world.Report.WatchdogFailed || FencingDecisions.WhyUnguarded(world) is not null,
             TagsJson = TagsOf(world, known),
             Origin = known.Origin,
             Flushed = RevertRules.Flushed(world, server),
@@ -62,7 +66,7 @@ internal static class NodeReport
         .. known.Problems.Items,
         known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,
         SyncKeeper.WhyBlocked(known.Sync.Progress, server, world.NowMs) is { } blocked ? new(ProblemCodes.CommitsBlocked, blocked) : null,
-        NodeDecisions.WhyUnguarded(world) is { } unguarded ? new(ProblemCodes.NoGuard, unguarded) : null,
+        FencingDecisions.WhyUnguarded(world) is { } unguarded ? new(ProblemCodes.NoGuard, unguarded) : null,
     ]);
 
     private static MemberProblem? Watchdog(NodeView world) =>
@@ -88,7 +92,7 @@ internal static class NodeReport
     };
 
     private static bool IsOfKnownOrigin(NodeView world, ServerView server) =>
-        world.State.IsStandbyCluster || NodeDecisions.IsOfKnownOrigin(world.State, world.FollowMark, world.Data, server);
+        world.State.IsStandbyCluster || WalOrigin.IsOfKnownOrigin(world.State, world.FollowMark, world.Data, server);
 
     private static PostgresState StateOf(NodeView world, ServerView server, NodeState known)
     {

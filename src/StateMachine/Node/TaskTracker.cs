@@ -1,5 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -58,7 +60,8 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     {
         if (!IsOpen || Failure is not null) return world;
         if (Task.Reclones)
-            world = world with { IsCloneAsked = world.IsCloneAsked || HasBegun, CloneFromLeader = world.CloneFromLeader || Task.Kind == TaskKind.RecloneFromLeader };
+            world = world with { IsCloneAsked = world.IsCloneAsked || HasBegun, CloneFromLeader = world.CloneFromLeader
+                || Task.Kind == TaskKind.RecloneFromLeader };
         return HasBegun || world.Request != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
             ? world
             : world with { Request = Request, RequestedBy = Task };

@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.StateMachine.Node;
 

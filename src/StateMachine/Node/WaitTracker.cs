@@ -1,4 +1,6 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Node;

@@ -12,7 +12,8 @@ namespace Patroni.Raft.StateMachine.Operations;
 /// <param name="RestoreCommand">The command that fetches its WAL.</param>
 /// <param name="PrimarySlotName">The replication slot on it.</param>
 /// <param name="Timeout">How long each step may take, in seconds.</param>
-public sealed record DemotionParameters(string? Host = null, int? Port = null, string? RestoreCommand = null, string? PrimarySlotName = null, double Timeout = 300)
+public sealed record DemotionParameters(string? Host = null, int? Port = null, string? RestoreCommand = null,
+    string? PrimarySlotName = null, double Timeout = 300)
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "demote-cluster";

@@ -24,7 +24,8 @@ public sealed record PendingLimits(ImmutableArray<string> Raised, ImmutableArray
     /// <summary>Reads a map from parameter names to <c>old_value</c> and <c>new_value</c>.</summary>
     public static PendingLimits Of(SettingMap? pending)
     {
-        ILookup<int, string> names = (pending?.Entries ?? []).ToLookup(static entry => Direction(entry.Key, entry.Value as SettingMap), static entry => entry.Key);
+        ILookup<int, string> names =
+            (pending?.Entries ?? []).ToLookup(static entry => Direction(entry.Key, entry.Value as SettingMap), static entry => entry.Key);
         return new([.. names[1]], [.. names[-1]], [.. names[0]]);
     }
 

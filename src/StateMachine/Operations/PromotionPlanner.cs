@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;
@@ -46,7 +46,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
             { With = LeaveRemote(state), Warnings = risk is null ? [] : [$"{risk.Sentence}. Promoting anyway because of --force"] };
         }
         if (PromotionRules.WhyUnusable(token, input.Site ?? Reported(state, leader)) is { } unusable) return NotReady($"{unusable}. Nothing was changed");
-        ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => new MemberTask(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) })];
+        ImmutableArray<MemberTask> tasks =
+            [.. state.Members.Keys.Select(node => new MemberTask(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) })];
         return new OperationPlan.Ready(step with { Name = CatchUp, Tasks = tasks },
             [$"Wait until the members have the WAL up to {token.ShutdownLsn}", "Check that the remote primary accepts no writes", $"Promote {leader}"]);
     }
@@ -73,7 +74,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (step.TaskOf(leader) is not { } task)
         {
             // The leader changed after the step began.
-            return new Advance(step with { Name = CatchUp, Node = leader, Tasks = [new(leader, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) }] });
+            return new Advance(step with { Name = CatchUp, Node = leader,
+                Tasks = [new(leader, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) }] });
         }
         if (task.IsOpen) return MemberProgress.Await(task, state);
         if (task.State == TaskState.Failed) return new Fail($"{leader}: {task.Reason}");

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;
 
@@ -49,7 +49,8 @@ internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParamet
                 : new Wait($"{step.Node} to restart with the restored data");
         }
         if (state.Leadership is not Led current) return new Wait("the cluster to have a primary");
-        Member[] behind = [.. state.Members.Values.Where(member => member is { Presence: MemberPresence.Alive, Fence: null } && !Follows(state, member, current))];
+        Member[] behind = [.. state.Members.Values.Where(member =>
+            member is { Presence: MemberPresence.Alive, Fence: null } && !Follows(state, member, current))];
         if (behind.FirstOrDefault(member => step.TaskOf(member.Name) is null && member.Name != state.Leader && CannotBeRewound(member)) is { } stuck)
         {
             var task = new MemberTask(stuck.Name, TaskKind.RecloneFromLeader) { Incarnation = stuck.Report.Incarnation };

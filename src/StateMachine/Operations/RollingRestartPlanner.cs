@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;
@@ -106,7 +106,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             : new Wait($"a candidate for the switchover ({choice.Refusal})");
     }
 
-    private static OperationMove AfterDrain(Operation operation, OperationStep step, RollingRestartOrder order, RollingRestartParameters parameters, PlanInput input)
+    private static OperationMove AfterDrain(Operation operation, OperationStep step, RollingRestartOrder order,
+        RollingRestartParameters parameters, PlanInput input)
     {
         ClusterState state = input.State;
         // A failover, or an operator, has changed the member's place in the order.
@@ -158,7 +159,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             : null;
 
     private static string WhyNoSwitchover(Operation operation, ClusterState state) =>
-        state.Events.Select(static record => record.Event).OfType<HandoverCleared>().LastOrDefault(cleared => cleared.RequestIndex == operation.StepIndex)?.Reason
+        state.Events.Select(static record => record.Event).OfType<HandoverCleared>()
+            .LastOrDefault(cleared => cleared.RequestIndex == operation.StepIndex)?.Reason
             ?? $"{state.Leader} is still the leader; see 'patroni-raft explain'";
 
     private static IEnumerable<string> Describe(RollingRestartParameters parameters, RollingRestartOrder order, ImmutableArray<Member> restarts)

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

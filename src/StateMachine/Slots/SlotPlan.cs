@@ -1,6 +1,10 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -123,7 +127,7 @@ public static class SlotPlan
         Lsn reached = ResumesAt(member.Report.ReachedLsn, member.Report.ReplayLsn);
         if (state.LatestPromotion is { } latest && member.Report.Timeline < latest.Timeline && reached.IsValid)
         {
-            if (NodeDecisions.WhereLeft(state, member.Report.Timeline) is not { IsValid: true } left) return null;
+            if (WalOrigin.WhereLeft(state, member.Report.Timeline) is not { IsValid: true } left) return null;
             if (reached > left) reached = left;
         }
         // A timeline that was made at another site is here before the log hears of it.

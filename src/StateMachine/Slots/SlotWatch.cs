@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Slots;

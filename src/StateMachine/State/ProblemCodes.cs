@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 
 namespace Patroni.Raft.StateMachine.State;
 

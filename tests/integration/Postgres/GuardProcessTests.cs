@@ -7,7 +7,7 @@ using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Guard.Server;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 using Xunit.Abstractions;

@@ -2,7 +2,7 @@ using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.UnitTests;
 using Xunit;
 

@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;

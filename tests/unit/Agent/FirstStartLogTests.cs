@@ -6,7 +6,7 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.Raft.Transport;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Raft;
 using Xunit;

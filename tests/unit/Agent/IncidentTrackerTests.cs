@@ -1,5 +1,5 @@
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;

@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;

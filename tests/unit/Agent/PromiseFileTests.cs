@@ -3,7 +3,7 @@ using System.Text;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;

@@ -1,7 +1,8 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.Api;
 using Patroni.Raft.UnitTests.StateMachine;

@@ -2,7 +2,8 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 

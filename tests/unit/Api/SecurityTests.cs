@@ -10,7 +10,7 @@ using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Configuration;
 using Xunit;

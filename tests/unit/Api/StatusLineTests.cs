@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
 

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.UnitTests.Api;
 using Patroni.Raft.UnitTests.Cli;
 using Xunit;

@@ -1,5 +1,5 @@
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,7 +1,7 @@
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Stalls;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -11,7 +11,7 @@ using Patroni.Raft.Raft.Identity;
 using Patroni.Raft.ReleaseInspector;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.Api;

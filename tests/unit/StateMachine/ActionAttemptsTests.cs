@@ -1,4 +1,7 @@
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -91,7 +94,7 @@ public sealed class ActionAttemptsTests
         Assert.Equal("init.failed", decision.Rule);
         Assert.Empty(decision.Effects);
         Assert.Contains("post_init failed", decision.Reason);
-        Assert.Contains("post_init failed", NodeDecisions.WhatFails(view));
+        Assert.Contains("post_init failed", NodeFailures.WhatFails(view));
         long pause = ActionAttempts.PauseMs(ActionKind.Initialize, 3, cluster.State.Settings.LoopWaitMs);
         Assert.Equal("init.failed", NodeDecisions.Decide(view with { NowMs = 999_000 + pause - 1 }).Rule);
         Assert.Equal("init.claim", NodeDecisions.Decide(view with { NowMs = 999_000 + pause }).Rule);
@@ -101,7 +104,7 @@ public sealed class ActionAttemptsTests
     public void A_clone_that_leaves_half_a_directory_waits_too_and_another_leader_is_tried_at_once()
     {
         TestCluster cluster = TestCluster.Led("a", "b");
-        string here = NodeDecisions.ContextOf(cluster.State);
+        string here = ActionContexts.ContextOf(cluster.State);
         ActionAttempts attempts = After(Ended(ActionKind.Clone, false, 990_000, here), Ended(ActionKind.RemoveData, true, 990_001),
             Ended(ActionKind.Clone, false, 999_999, here, "no space left"),
             Ended(ActionKind.RemoveData, true, 1_000_000));
@@ -128,7 +131,7 @@ public sealed class ActionAttemptsTests
     public void A_standby_that_does_not_stay_up_is_started_more_and_more_rarely()
     {
         TestCluster cluster = TestCluster.Led("a", "b");
-        string here = NodeDecisions.ContextOf(cluster.State);
+        string here = ActionContexts.ContextOf(cluster.State);
         ActionResult[] starts = [.. Enumerable.Range(0, 5).Select(i => Ended(ActionKind.StartStandby, true, 999_990 + i, here))];
         NodeView view = View(cluster, B, Standby, new ServerStopped()) with { Attempts = After(starts), LastAction = starts[^1] };
         Assert.Equal("follow.start-failed", NodeDecisions.Decide(view).Rule);

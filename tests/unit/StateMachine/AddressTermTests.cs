@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

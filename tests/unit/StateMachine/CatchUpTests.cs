@@ -1,5 +1,8 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -35,7 +38,7 @@ public sealed class CatchUpTests
         NodeView view = Winner(static stand => stand);
         Assert.Equal(new RunAction(new FollowAction(C)), Assert.Single(NodeDecisions.Decide(view).Effects));
 
-        view = view with { LastAction = new(ActionKind.Follow, true, "", view.NowMs, NodeDecisions.ContextOf(view.State)) };
+        view = view with { LastAction = new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)) };
         StandbyServer following = Behind with { Upstream = C }, caughtUp = following with { EndOfWal = new(2000) };
         Assert.Empty(NodeDecisions.Decide(view with { Server = following }).Effects);
         Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(NodeDecisions.Decide(view with { Server = caughtUp }).Effects));
@@ -64,7 +67,7 @@ public sealed class CatchUpTests
         view = view with
         {
             Server = Behind with { EndOfWal = new(1UL << 32) },
-            LastAction = new(ActionKind.Follow, true, "", view.NowMs, NodeDecisions.ContextOf(view.State)),
+            LastAction = new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)),
         };
         Assert.Equal("leader.apply-first", NodeDecisions.Decide(view).Rule.Id);
     }

@@ -1,7 +1,11 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -66,7 +70,7 @@ public sealed class DataPermitTests
     {
         TestCluster cluster = AfterFailover();
         NodeView view = View(cluster, A, 1, new() { RemoveDataOnRewindFailure = removes, RemoveDataOnDivergedTimelines = true });
-        view = view with { LastAction = new(ActionKind.Rewind, false, "no privilege", view.NowMs, NodeDecisions.ContextOf(cluster.State)) };
+        view = view with { LastAction = new(ActionKind.Rewind, false, "no privilege", view.NowMs, ActionContexts.ContextOf(cluster.State)) };
         Assert.Equal(expected, Treatment(cluster, view));
     }
 

@@ -1,5 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -86,7 +90,7 @@ public sealed class DiskDecisionTests
         Assert.Null(RoutineProposals.Renewal(Unread(cluster, new ServerRemnants(2)), RoutineMemory.Empty));
         Assert.NotNull(RoutineProposals.Renewal(Unread(cluster, Primary), RoutineMemory.Empty));
         Assert.NotNull(RoutineProposals.Renewal(Unread(Led("a"), new ServerStopped()), RoutineMemory.Empty));
-        Assert.Contains("patroni.raft.promoting", NodeDecisions.WhatFails(Unread(cluster, Primary)));
+        Assert.Contains("patroni.raft.promoting", NodeFailures.WhatFails(Unread(cluster, Primary)));
     }
 
     [Fact]

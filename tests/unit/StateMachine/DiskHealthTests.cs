@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

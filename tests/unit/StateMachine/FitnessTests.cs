@@ -1,8 +1,10 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

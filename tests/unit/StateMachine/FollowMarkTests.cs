@@ -1,5 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -174,11 +178,11 @@ public sealed class FollowMarkTests
     public void Who_does_not_know_where_its_own_wal_comes_from_serves_nobody()
     {
         NodeView steady = Running(first, A, true);
-        Assert.True(NodeDecisions.IsOfKnownOrigin(cluster.State, first, steady.Data, steady.Server));
-        Assert.False(NodeDecisions.IsOfKnownOrigin(cluster.State, null, steady.Data, steady.Server));
-        Assert.False(NodeDecisions.IsOfKnownOrigin(cluster.State, first, ((PresentData)steady.Data) with { NewestWal = new(3) }, steady.Server));
+        Assert.True(WalOrigin.IsOfKnownOrigin(cluster.State, first, steady.Data, steady.Server));
+        Assert.False(WalOrigin.IsOfKnownOrigin(cluster.State, null, steady.Data, steady.Server));
+        Assert.False(WalOrigin.IsOfKnownOrigin(cluster.State, first, ((PresentData)steady.Data) with { NewestWal = new(3) }, steady.Server));
         AnotherIsRecorded();
-        Assert.False(NodeDecisions.IsOfKnownOrigin(cluster.State, first, steady.Data, steady.Server));
+        Assert.False(WalOrigin.IsOfKnownOrigin(cluster.State, first, steady.Data, steady.Server));
 
         NodeView cascading = Running(Newest, A, true) with { Traits = new() { ReplicateFrom = A } };
         cluster.Accept(new TouchMember(A, Report("a", 3) with { ReplicationState = "" }));
@@ -303,7 +307,7 @@ public sealed class FollowMarkTests
         {
             Server = new ServerStopped(),
             State = cluster.State,
-            LastAction = new(ActionKind.Stop, false, "it was killed", Now - 10, NodeDecisions.ContextOf(cluster.State))
+            LastAction = new(ActionKind.Stop, false, "it was killed", Now - 10, ActionContexts.ContextOf(cluster.State))
         };
         Assert.Equal("lease.release", NodeDecisions.Decide(asked).Rule);
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));

@@ -1,4 +1,5 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

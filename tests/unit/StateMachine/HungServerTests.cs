@@ -1,5 +1,8 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -34,7 +37,7 @@ public sealed class HungServerTests
         NodeView hung = View(cluster, For(cluster, 1));
         Assert.NotNull(Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(hung).Effects)).GivesUpStart);
         // A promotion that was ordered and did not come to its end changes nothing.
-        var failed = new ActionResult(ActionKind.Promote, false, "it did not leave recovery", NowMs - 1, NodeDecisions.ContextOf(cluster.State));
+        var failed = new ActionResult(ActionKind.Promote, false, "it did not leave recovery", NowMs - 1, ActionContexts.ContextOf(cluster.State));
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(hung with { LastAction = failed }).Effects));
         // What the agent notes after such a fence.
         NodeView killed = hung with { Server = new ServerStopped(), LastAction = failed with { Kind = ActionKind.StartPrimary } };

@@ -1,7 +1,11 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -84,7 +88,7 @@ public sealed class NodeCoreTests
         DataView data = kind == ActionKind.Initialize
             ? new UnfinishedData(UnfinishedWork.Initialization)
             : new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
-        core.Step(new Ended(new(kind, succeeded, "", 4_900, NodeDecisions.ContextOf(led))));
+        core.Step(new Ended(new(kind, succeeded, "", 4_900, ActionContexts.ContextOf(led))));
         NodeOutput output = core.Step(Look(5_000, new ServerStopped(), view => view with { State = led, Data = data, IsOutdated = succeeded }));
         Assert.Equal(reported, output.View!.Report.State);
     }
@@ -100,7 +104,7 @@ public sealed class NodeCoreTests
         TakeConfiguration? Read(long file) => core.Step(new ConfigRead(led, file, new ServerStopped(), data, 5_000)).Configuration;
         Assert.NotNull(Read(0));
         Assert.True(Starts(Turn(5_000)));
-        core.Step(new Ended(new(ActionKind.StartStandby, false, "it does not", 5_100, NodeDecisions.ContextOf(led))));
+        core.Step(new Ended(new(ActionKind.StartStandby, false, "it does not", 5_100, ActionContexts.ContextOf(led))));
         Assert.False(Starts(Turn(5_200)));
         // The same configuration once more is no other.
         core.Step(new ConfigStale());
@@ -242,10 +246,10 @@ public sealed class NodeCoreTests
     public void Nothing_that_may_write_begins_without_the_watchdog_that_is_required()
     {
         var promotion = new PromoteAction(cluster.Lease.Epoch);
-        Assert.True(NodeDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
-        Assert.False(NodeDecisions.NeedsWatchdog(new StopAction(false), cluster.State.Settings));
+        Assert.True(FencingDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
+        Assert.False(FencingDecisions.NeedsWatchdog(new StopAction(false), cluster.State.Settings));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
-        Assert.False(NodeDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
+        Assert.False(FencingDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
 
         NodeOutput vetoed = core.Step(new Begins(promotion) { Unprotected = "/dev/watchdog cannot be written to" });
         Assert.True(vetoed.IsVetoed);

@@ -1,6 +1,9 @@
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -176,7 +179,7 @@ public sealed class OperatorDecisionTests
     [InlineData(NodeRequest.Restart)]
     [InlineData(NodeRequest.Reinitialize)]
     public void Nothing_that_is_asked_waits_for_a_quorum_that_was_not_there_since_the_start(NodeRequest request) =>
-        Refused(Replica(Cluster()) with { Request = request, StateIsCurrent = false }, NodeDecisions.WhyNotCurrent);
+        Refused(Replica(Cluster()) with { Request = request, StateIsCurrent = false }, ReadinessDecisions.WhyNotCurrent);
 
     private static void Refused(NodeView view, string reason)
     {
@@ -201,7 +204,7 @@ public sealed class OperatorDecisionTests
             Server = new ServerStopped(),
             MayBeWritable = false,
             LastAction = new(ActionKind.StartPrimary, false, "PostgreSQL did not start within 60000 ms; it was fenced", Now,
-                NodeDecisions.ContextOf(cluster.State)),
+                ActionContexts.ContextOf(cluster.State)),
         };
         Assert.Equal(VacancyReason.StartFailed, ReleaseIn(stopped).Reason);
 
@@ -240,7 +243,7 @@ public sealed class OperatorDecisionTests
         {
             Server = new ServerStopped(),
             MayBeWritable = false,
-            LastAction = new(ActionKind.Restart, false, "PostgreSQL exited while it started", Now, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.Restart, false, "PostgreSQL exited while it started", Now, ActionContexts.ContextOf(cluster.State)),
         };
         Assert.Equal(VacancyReason.StartFailed, ReleaseIn(view).Reason);
     }
@@ -258,7 +261,7 @@ public sealed class OperatorDecisionTests
         {
             Lease = new(cluster.Lease.Epoch, Now + 10_000, false),
             RenewedEpoch = cluster.Lease.Epoch,
-            LastAction = new(ActionKind.Promote, false, "pre_promote failed", Now, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.Promote, false, "pre_promote failed", Now, ActionContexts.ContextOf(cluster.State)),
         };
         Fence fence = Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(won).Effects));
         Assert.Equal("the promotion failed: pre_promote failed", fence.GivesUpStart);
@@ -266,7 +269,7 @@ public sealed class OperatorDecisionTests
         {
             Server = new ServerStopped(),
             MayBeWritable = false,
-            LastAction = new(ActionKind.StartPrimary, false, fence.GivesUpStart!, Now, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.StartPrimary, false, fence.GivesUpStart!, Now, ActionContexts.ContextOf(cluster.State)),
         };
         ReleaseLeader release = ReleaseIn(stopped);
         Assert.Equal(VacancyReason.PromotionFailed, release.Reason);
@@ -360,7 +363,7 @@ public sealed class OperatorDecisionTests
         {
             Server = new ServerStopped(),
             MayBeWritable = false,
-            LastAction = new(ActionKind.Stop, false, "it did not stop within 5 s and was killed", Now, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.Stop, false, "it did not stop within 5 s and was killed", Now, ActionContexts.ContextOf(cluster.State)),
         });
         Assert.Equal(rule, decision.Rule);
         // Without a clean stop nobody knows where its WAL ended.

@@ -1,5 +1,8 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -81,7 +84,7 @@ public sealed class PauseTests
         TestCluster cluster = Paused();
         NodeView stopped = View(cluster, A, new ServerStopped(), Lease(cluster, true)) with
         {
-            LastAction = new(ActionKind.Stop, true, "", 1_000, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.Stop, true, "", 1_000, ActionContexts.ContextOf(cluster.State)),
         };
         Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(stopped).Rule);
     }
@@ -144,7 +147,7 @@ public sealed class PauseTests
     {
         TestCluster cluster = Paused();
         NodeView stopped = View(cluster, B, new ServerStopped()) with
-        { LastAction = new(ActionKind.RemoveData, false, "a does not answer", 1_000, NodeDecisions.ContextOf(cluster.State)) };
+        { LastAction = new(ActionKind.RemoveData, false, "a does not answer", 1_000, ActionContexts.ContextOf(cluster.State)) };
         Assert.Equal("follow.start", NodeDecisions.Decide(stopped).Rule);
     }
 }

@@ -3,9 +3,12 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -243,7 +246,7 @@ public sealed class PledgeTests
         Assert.Equal("election.detach", NodeDecisions.Decide(attached).Rule);
         NodeView Failed(long endedMs) => attached with
         {
-            LastAction = new(ActionKind.Follow, false, "the WAL receiver goes on", endedMs, NodeDecisions.ContextOf(cluster.State)),
+            LastAction = new(ActionKind.Follow, false, "the WAL receiver goes on", endedMs, ActionContexts.ContextOf(cluster.State)),
         };
         Assert.Equal("pledge.detach-failed", NodeDecisions.Decide(Failed(99_900)).Rule);
         Assert.Equal("election.detach", NodeDecisions.Decide(Failed(99_900 - cluster.State.Settings.LoopWaitMs)).Rule);

@@ -1,5 +1,10 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
 
@@ -32,9 +37,9 @@ public sealed class RegistrationTests
         AssertEnds("node.renamed", renamed);
         Assert.Contains("registered as b,", NodeDecisions.Decide(renamed).Reason, StringComparison.Ordinal);
         // As long as its state is old it says nothing: the name may have been given free.
-        Assert.Null(NodeDecisions.RefusalOf(renamed with { StateIsCurrent = false }));
+        Assert.Null(ReadinessDecisions.RefusalOf(renamed with { StateIsCurrent = false }));
         cluster.Accept(new RemovePeer(new("b")));
-        Assert.Null(NodeDecisions.RefusalOf(renamed with { State = cluster.State }));
+        Assert.Null(ReadinessDecisions.RefusalOf(renamed with { State = cluster.State }));
     }
 
     [Fact]
@@ -54,7 +59,7 @@ public sealed class RegistrationTests
     {
         TestCluster cluster = TestCluster.Led("a", first, "c");
         AssertEnds("node.slot-taken", View(cluster, second, "10.9.9.9:1"));
-        Assert.Null(NodeDecisions.RefusalOf(View(cluster, first, AddressOf(cluster, first))));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(cluster, first, AddressOf(cluster, first))));
         // A witness has no slot.
         Assert.Null(RegistrationRules.Of(cluster.State, new(second), "10.9.9.9:1", PeerKind.Witness));
     }
@@ -63,7 +68,7 @@ public sealed class RegistrationTests
     public void Without_slots_the_names_do_not_collide()
     {
         TestCluster cluster = TestCluster.LedWith("""{"postgresql": {"use_slots": false}}""", "a", "db-2", "c");
-        Assert.Null(NodeDecisions.RefusalOf(View(cluster, "db_2", "10.9.9.9:1")));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(cluster, "db_2", "10.9.9.9:1")));
     }
 
     [Theory]
@@ -80,8 +85,8 @@ public sealed class RegistrationTests
         Assert.Null(RegistrationRules.Of(cluster.State, new(name), "10.9.9.9:1", PeerKind.Witness));
 
         cluster = TestCluster.LedWith(noSlots, "a", "node1", name);
-        Assert.Null(NodeDecisions.RefusalOf(View(cluster, name, AddressOf(cluster, name))));
-        Assert.Null(NodeDecisions.RefusalOf(View(cluster, "node1", AddressOf(cluster, "node1"))));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(cluster, name, AddressOf(cluster, name))));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(cluster, "node1", AddressOf(cluster, "node1"))));
     }
 
     [Fact]
@@ -89,17 +94,17 @@ public sealed class RegistrationTests
     {
         string first = new string('x', 63) + "-0", second = new string('x', 63) + "-1";
         AssertEnds("node.slot-taken", View(TestCluster.Led("a", first), second, "10.9.9.9:1"));
-        Assert.Null(NodeDecisions.RefusalOf(View(TestCluster.LedWith("""{"postgresql": {"use_slots": false}}""", "a", first), second, "10.9.9.9:1")));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(TestCluster.LedWith("""{"postgresql": {"use_slots": false}}""", "a", first), second, "10.9.9.9:1")));
     }
 
     [Fact]
     public void Of_two_that_registered_at_once_one_gives_way_and_never_the_leader()
     {
         TestCluster led = TestCluster.Led("a", "db-2", "db_2");
-        Assert.Null(NodeDecisions.RefusalOf(View(led, "db-2", AddressOf(led, "db-2"))));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(led, "db-2", AddressOf(led, "db-2"))));
         AssertEnds("node.slot-taken", View(led, "db_2", AddressOf(led, "db_2")));
         led = TestCluster.Led("db_2", "db-2", "c");
-        Assert.Null(NodeDecisions.RefusalOf(View(led, "db_2", AddressOf(led, "db_2"))));
+        Assert.Null(ReadinessDecisions.RefusalOf(View(led, "db_2", AddressOf(led, "db_2"))));
         AssertEnds("node.slot-taken", View(led, "db-2", AddressOf(led, "db-2")));
     }
 

@@ -1,5 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -50,18 +54,18 @@ public sealed class ReplicaSourceTests
         Tag(cluster, "c", "{}");
         NodeView chained = View(cluster, Crashed with { IsStandby = true }, traits, standby);
         Assert.Equal(C, Assert.IsType<FollowAction>(ActionIn(chained)).Upstream);
-        Assert.Null(NodeDecisions.WhatFails(chained));
+        Assert.Null(NodeFailures.WhatFails(chained));
 
         Tag(cluster, "c", """{"replicatefrom":"d"}""");
         Tag(cluster, "d", """{"replicatefrom":"b"}""");
         NodeView circle = View(cluster, Crashed with { IsStandby = true }, traits, standby);
         Assert.Equal("follow.steady", NodeDecisions.Decide(circle).Rule);
-        Assert.Equal("the replicatefrom tags form a cycle (b -> c -> d -> b), so this member streams from the leader; correct the tags", NodeDecisions.WhatFails(circle));
+        Assert.Equal("the replicatefrom tags form a cycle (b -> c -> d -> b), so this member streams from the leader; correct the tags", NodeFailures.WhatFails(circle));
 
         // The leader follows nobody, whatever its tag says.
         Tag(cluster, "c", """{"replicatefrom":"a"}""");
         cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { TagsJson = """{"replicatefrom":"b"}""" }));
-        Assert.Null(NodeDecisions.CircleOf(View(cluster, Crashed, traits, standby)));
+        Assert.Null(ReplicaSources.CircleOf(View(cluster, Crashed, traits, standby)));
     }
 
     [Fact]
@@ -115,7 +119,7 @@ public sealed class ReplicaSourceTests
         Assert.IsType<RestoreAction>(ActionIn(View(cluster, new UnfinishedData(UnfinishedWork.Clone), restores)));
         Assert.NotEqual("election.restore", NodeDecisions.Decide(View(cluster, new NoData())).Rule);
         Assert.NotEqual("election.restore", NodeDecisions.Decide(View(cluster, new UnfinishedData(UnfinishedWork.Rewind), restores)).Rule);
-        ActionResult failed = new(ActionKind.Clone, false, "no backup", Now, NodeDecisions.ContextOf(cluster.State));
+        ActionResult failed = new(ActionKind.Clone, false, "no backup", Now, ActionContexts.ContextOf(cluster.State));
         Assert.Equal("election.restore-failed", NodeDecisions.Decide(View(cluster, new NoData(), restores) with { LastAction = failed }).Rule);
     }
 

@@ -1,5 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -110,9 +114,9 @@ public sealed class RestoreRulesTests
         cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, A, new(3), new(1), new(800)));
 
         PresentData Standby(uint timeline, ulong end) => new(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(timeline), true, true, new(end));
-        Assert.Null(NodeDecisions.WhyDiverged(cluster.State, Standby(1, 700)));
-        Assert.NotNull(NodeDecisions.WhyDiverged(cluster.State, Standby(1, 900)));
-        Assert.NotNull(NodeDecisions.WhyDiverged(cluster.State, Standby(2, 600)));
+        Assert.Null(WalOrigin.WhyDiverged(cluster.State, Standby(1, 700)));
+        Assert.NotNull(WalOrigin.WhyDiverged(cluster.State, Standby(1, 900)));
+        Assert.NotNull(WalOrigin.WhyDiverged(cluster.State, Standby(2, 600)));
         RestoredData abandoned = new(TestCluster.SystemIdentifier, new(4), [new(new(1), new(500)), new(new(2), new(600))]);
         Assert.Contains("not an ancestor", RestoreRules.WhyNotTaken(cluster.State, A, 0, abandoned));
     }

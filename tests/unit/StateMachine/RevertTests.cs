@@ -1,9 +1,13 @@
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;

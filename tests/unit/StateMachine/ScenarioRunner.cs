@@ -3,10 +3,12 @@ using System.Globalization;
 using System.Text;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

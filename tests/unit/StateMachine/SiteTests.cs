@@ -1,7 +1,7 @@
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;

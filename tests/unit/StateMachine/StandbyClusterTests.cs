@@ -3,6 +3,10 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -78,7 +82,7 @@ public sealed class StandbyClusterTests
         Assert.Equal("demotion.stop", NodeDecisions.Decide(runs with { ArchiveWaiting = 1 }).Rule);
         Assert.Equal("demotion.archive",
             NodeDecisions.Decide(
-                runs with { ArchiveWaiting = 1, LastAction = new(ActionKind.Stop, false, "not archived", 0, NodeDecisions.ContextOf(cluster.State)) }).Rule);
+                runs with { ArchiveWaiting = 1, LastAction = new(ActionKind.Stop, false, "not archived", 0, ActionContexts.ContextOf(cluster.State)) }).Rule);
         Assert.IsType<StartPrimaryAction>(ActionOf(NodeDecisions.Decide(View(A, Held(A, 1, 1900, false, false), new ServerStopped()))));
 
         var end = Assert.IsType<FollowRemote>(CommandOf(NodeDecisions.Decide(View(A, Held(A, 1, 2000, false), new ServerStopped()))));
@@ -206,7 +210,7 @@ public sealed class StandbyClusterTests
                 ahead with
                 {
                     Traits = new() { RemoveDataOnRewindFailure = true },
-                    LastAction = new(ActionKind.Rewind, false, "no", Now - 10, NodeDecisions.ContextOf(cluster.State))
+                    LastAction = new(ActionKind.Rewind, false, "no", Now - 10, ActionContexts.ContextOf(cluster.State))
                 }).Effects);
     }
 
@@ -225,7 +229,7 @@ public sealed class StandbyClusterTests
         var rewind = Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(stopped)));
         Assert.Equal("action.running", NodeDecisions.Decide(stopped with { RunningAction = ActionKind.Rewind, CopiedLeader = rewind.CopiedLeader }).Rule);
         Assert.Equal("standby.start",
-            NodeDecisions.Decide(stopped with { LastAction = new(ActionKind.Rewind, true, "", Now - 10, NodeDecisions.ContextOf(cluster.State)) }).Rule);
+            NodeDecisions.Decide(stopped with { LastAction = new(ActionKind.Rewind, true, "", Now - 10, ActionContexts.ContextOf(cluster.State)) }).Rule);
     }
 
     [Fact]
@@ -390,7 +394,7 @@ public sealed class StandbyClusterTests
         NodeView cut = View(A, Held(A, 1, 2100), Standby(1, 2100, RemotePrimary.Name) with { IsStreaming = false });
         Decision Decided(NodeView view) => NodeDecisions.Decide(view);
         Assert.IsType<LookAtRemote>(Assert.Single(Decided(cut).Effects));
-        Assert.Contains("(far: refused)", NodeDecisions.WhatFails(cut with { RemoteProblem = "far: refused" }));
+        Assert.Contains("(far: refused)", NodeFailures.WhatFails(cut with { RemoteProblem = "far: refused" }));
 
         var sight = new RemoteSight(SystemIdentifier, new(1), new(2500), [], true, cluster.Lease.Epoch, Now - 10);
         Assert.Equal(("standby.not-streaming", 0), (Decided(cut with { Remote = sight }).Rule, Decided(cut with { Remote = sight }).Effects.Length));
@@ -492,7 +496,7 @@ public sealed class StandbyClusterTests
         alone.Renew(2000);
         alone.Accept(new ReportStandbyLeader(alone.Lease.Epoch, A, new(1), []));
         alone.Expire();
-        Assert.True(NodeDecisions.AppliesLate(alone.State));
+        Assert.True(RecoveryDecisions.AppliesLate(alone.State));
         StandbyServer behind = Standby(1, 0, null) with { ReplayLsn = new(1500) };
         var stand = Assert.IsType<StandForElection>(
             CommandOf(NodeDecisions.Decide(View(A, Held(A, 1, 2000), behind) with { State = alone.State, Lease = null, RenewedEpoch = default })));
@@ -505,7 +509,7 @@ public sealed class StandbyClusterTests
         Lead(1);
         cluster.Accept(new PatchConfig(late, 0));
         cluster.Expire();
-        Assert.False(NodeDecisions.AppliesLate(cluster.State));
+        Assert.False(RecoveryDecisions.AppliesLate(cluster.State));
         Assert.Equal("election.end-unknown", NodeDecisions.Decide(View(B, Held(B, 1, 2000), behind) with { VacancyAtMs = Now }).Rule);
     }
 
@@ -521,7 +525,7 @@ public sealed class StandbyClusterTests
         NodeView view = View(A, Held(A, 1, 2000), late) with { ReplayedAtMs = Now - 500 };
         Assert.Equal(new FollowAction(RemotePrimary.Name) { EndsDelay = true }, ActionOf(NodeDecisions.Decide(view)));
 
-        var ended = new ActionResult(ActionKind.Follow, true, "", Now - 1000, NodeDecisions.ContextOf(cluster.State));
+        var ended = new ActionResult(ActionKind.Follow, true, "", Now - 1000, ActionContexts.ContextOf(cluster.State));
         StandbyServer applies = late with { AppliesLate = false };
         view = view with { Server = applies, LastAction = ended };
         Assert.Equal(("leader.apply-first", 0), (NodeDecisions.Decide(view).Rule, NodeDecisions.Decide(view).Effects.Length));
@@ -574,7 +578,7 @@ public sealed class StandbyClusterTests
         NodeView view = View(A, half, new ServerStopped());
         Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(view)));
         Assert.Equal("lease.release",
-            NodeDecisions.Decide(view with { LastAction = new(ActionKind.Rewind, false, "no answer", Now - 10, NodeDecisions.ContextOf(cluster.State)) }).Rule);
+            NodeDecisions.Decide(view with { LastAction = new(ActionKind.Rewind, false, "no answer", Now - 10, ActionContexts.ContextOf(cluster.State)) }).Rule);
     }
 
     [Fact]

@@ -1,4 +1,6 @@
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
@@ -17,19 +19,19 @@ public sealed class StoppedNoteTests
     public void Server_that_stopped_in_pause_is_reported_with_the_next_step(bool wasClean, string cause)
     {
         PresentData data = Data with { ShutDownCleanly = wasClean };
-        string? note = NodeDecisions.WhatFails(View(data, isPaused: true));
+        string? note = NodeFailures.WhatFails(View(data, isPaused: true));
         Assert.Contains(cause, note, StringComparison.Ordinal);
         Assert.Contains("patroni-raft resume", note, StringComparison.Ordinal);
-        Assert.Null(NodeDecisions.WhatFails(View(data, isPaused: false)));
+        Assert.Null(NodeFailures.WhatFails(View(data, isPaused: false)));
     }
 
     [Fact]
     public void Pause_is_not_reported_while_the_agent_shuts_down() =>
-        Assert.Null(NodeDecisions.WhatFails(View(Data, isPaused: true) with { ShutdownRequested = true }));
+        Assert.Null(NodeFailures.WhatFails(View(Data, isPaused: true) with { ShutdownRequested = true }));
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void Unusable_data_directory_is_reported(bool isPaused) =>
-        Assert.Equal("/srv is not mounted", NodeDecisions.WhatFails(View(new UnusableData("/srv is not mounted"), isPaused)));
+        Assert.Equal("/srv is not mounted", NodeFailures.WhatFails(View(new UnusableData("/srv is not mounted"), isPaused)));
 }

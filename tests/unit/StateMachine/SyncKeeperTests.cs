@@ -2,7 +2,11 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -421,9 +425,9 @@ public sealed class SyncKeeperTests
         Assert.Equal("leader.sync-alone", Next(standby).Decision!.Rule);
         Assert.Equal("leader.promote", Next(standby).Decision!.Rule);
         core.Step(new Begins(new PromoteAction(epoch)));
-        core.Step(new Ended(new(ActionKind.Promote, false, "pre_promote failed", now, NodeDecisions.ContextOf(cluster.State))));
+        core.Step(new Ended(new(ActionKind.Promote, false, "pre_promote failed", now, ActionContexts.ContextOf(cluster.State))));
         Assert.Equal("leader.promotion-failed", Next(standby).Decision!.Rule);
-        core.Step(new Ended(new(ActionKind.StartPrimary, false, "it was fenced", now, NodeDecisions.ContextOf(cluster.State))));
+        core.Step(new Ended(new(ActionKind.StartPrimary, false, "it was fenced", now, ActionContexts.ContextOf(cluster.State))));
 
         if (isRestored) Assert.Equal("leader.sync-restore", Next(new ServerStopped()).Decision!.Rule);
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(Next(new ServerStopped()).Effects, static effect => effect is GiveAway)).Command;

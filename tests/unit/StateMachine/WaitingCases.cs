@@ -1,6 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -144,10 +147,10 @@ internal static class WaitingCases
         cluster => cluster.Accept(cluster.Decline("b", NodeDecisions.Decide(change(Voter(Detached))).Reason))));
 
     private static NodeView Failed(this NodeView view, ActionKind kind) =>
-        view with { LastAction = new(kind, false, "failed", Now, NodeDecisions.ContextOf(view.State)) };
+        view with { LastAction = new(kind, false, "failed", Now, ActionContexts.ContextOf(view.State)) };
 
     private static NodeView Did(this NodeView view, ActionKind kind) =>
-        view with { LastAction = new(kind, true, "", Now, NodeDecisions.ContextOf(view.State)) };
+        view with { LastAction = new(kind, true, "", Now, ActionContexts.ContextOf(view.State)) };
 
     private static NodeView Ending(this NodeView view) => view with { ShutdownRequested = true, ShutdownAtMs = Now };
 

@@ -1,7 +1,11 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
 

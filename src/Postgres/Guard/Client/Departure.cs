@@ -3,7 +3,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Guard.Server;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Postgres.Guard.Client;
 

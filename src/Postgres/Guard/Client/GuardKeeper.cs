@@ -5,7 +5,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Guard.Server;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Client;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Protocol;

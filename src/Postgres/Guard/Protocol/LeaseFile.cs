@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Protocol;

@@ -1,6 +1,6 @@
 using Patroni.Raft.Postgres.Addresses;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 
 namespace Patroni.Raft.Postgres.Guard.Server;
 

@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Guard.Server;

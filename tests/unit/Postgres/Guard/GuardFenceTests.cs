@@ -3,7 +3,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Guard.Protocol;
 using Patroni.Raft.Postgres.Guard.Server;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

@@ -1,0 +1,16 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Actions;
+
+/// <summary>Decisions that several features share.</summary>
+internal static class CommonDecisions
+{
+    internal static Decision Detach(NodeRule rule, string reason) => Decision.Do(rule, reason, new RunAction(new FollowAction(null)));
+
+    /// <summary>There is nothing to do under a leader, which may be this node.</summary>
+    internal static Decision AtRest(NodeName self, NodeName leader) => self == leader
+        ? Decision.Wait(NodeRule.LeaderSteady, $"no action. I am ({self}), the leader with the lock")
+        : Decision.Wait(NodeRule.FollowSteady, $"no action. I am ({self}), a secondary, and following a leader ({leader})");
+}

@@ -1,0 +1,113 @@
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.DataSafety;
+
+/// <summary>Why a data directory cannot be used as it is.</summary>
+public enum DataDefect
+{
+    /// <summary>An operator asked for a re-clone.</summary>
+    OperatorRequest,
+    /// <summary>The agent's own initdb, clone or rewind left the directory unusable, or unused.</summary>
+    OwnLeftovers,
+    /// <summary>Its WAL continues past the point at which the leader's history left its timeline.</summary>
+    Diverged,
+    /// <summary>This agent promoted it, and the log recorded the promotion of another member instead.</summary>
+    SupersededPromotion,
+    /// <summary>It has WAL of unknown origin, or recovery cannot continue, and no recorded promotion explains that.</summary>
+    Unexplained,
+}
+
+/// <summary>The answer of <see cref="DataPermits.Judge"/>.</summary>
+public abstract record DataVerdict
+{
+    private DataVerdict() { }
+
+    /// <summary>The treatment in the permit is allowed now.</summary>
+    public sealed record Granted(DataPermit Permit) : DataVerdict;
+
+    /// <summary>Removal is allowed as soon as this member has the turn.</summary>
+    /// <param name="Holder">The member that is being re-cloned; null when the turn is free and has to be claimed.</param>
+    public sealed record NeedsTurn(NodeName? Holder) : DataVerdict;
+
+    /// <summary>The files stay until an operator decides.</summary>
+    /// <param name="Why">The missing permission or evidence.</param>
+    public sealed record Kept(string Why) : DataVerdict;
+}
+
+/// <summary>
+/// The one rule for destructive actions: a data directory is rewound or removed only with permission and with evidence. With permission or evidence missing it
+/// is at most renamed.
+/// </summary>
+public static class DataPermits
+{
+    /// <summary>Decides what may be done to this node's data directory.</summary>
+    /// <param name="view">The node's view.</param>
+    /// <param name="defect">Why the data cannot be used.</param>
+    /// <param name="reason">The same in words.</param>
+    /// <param name="canRewind">Whether pg_rewind could repair the defect.</param>
+    public static DataVerdict Judge(NodeView view, DataDefect defect, string reason, bool canRewind = false)
+    {
+        NodeTraits traits = view.Traits;
+        var data = view.Data as PresentData;
+        DataVerdict Grant(DataTreatment treatment) =>
+            new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest });
+
+        if (defect == DataDefect.OperatorRequest) return Grant(DataTreatment.Remove);
+        bool hasFailed = canRewind && view.LastAction is { Kind: ActionKind.Rewind, Succeeded: false } last
+            && last.Context == ActionContexts.ContextOf(view.State);
+        bool replacesAfterFailure = hasFailed && traits.UsePgRewind && traits.RemoveDataOnRewindFailure && !view.State.IsStandbyCluster;
+        bool isExplained = defect switch
+        {
+            DataDefect.OwnLeftovers => IsOwnLeftover(view),
+            DataDefect.Diverged => view.Data is UnfinishedData { Work: UnfinishedWork.Rewind } || (data is not null && IsExplainedByPromotion(view, data)),
+            DataDefect.SupersededPromotion => WalOrigin.IsOutsideLineage(view),
+            _ => false,
+        };
+        if (isExplained && defect == DataDefect.OwnLeftovers) return Grant(DataTreatment.Remove);
+        if (isExplained && canRewind && traits.UsePgRewind && !replacesAfterFailure) return Grant(DataTreatment.Rewind);
+        if (view.State.IsStandbyCluster) return new DataVerdict.Kept("pg_rewind cannot be used on this member");
+
+        bool mayRemove = replacesAfterFailure || (traits.RemoveDataOnDivergedTimelines && !(canRewind && traits.UsePgRewind));
+        if (canRewind && !traits.UsePgRewind && !mayRemove)
+            return new DataVerdict.Kept("use_pg_rewind and remove_data_directory_on_diverged_timelines are both off");
+        // Below this feature level the log cannot keep two members from removing their data at the same time.
+        if (!isExplained || !mayRemove || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel) return Grant(DataTreatment.SetAside);
+        NodeName? holder = view.State.Recloning?.Name;
+        // The turn of a member that stops reporting ends, and a member that is cut off from the group does not learn of that.
+        bool hasTurn = holder == view.Self && view.NowMs - view.ReportedAtMs < view.State.Settings.TtlMs / 2;
+        return hasTurn ? Grant(DataTreatment.Remove) : new DataVerdict.NeedsTurn(holder);
+    }
+
+    private static bool IsOwnLeftover(NodeView view) => view.Data switch
+    {
+        UnfinishedData => true,
+        PresentData { IsUnused: true } => true,
+        // The agent cloned or rewound it, and it never became consistent.
+        PresentData { NeverConsistent: true, IsBackup: false } => view.Report.Origin is DataOrigin.Cloned or DataOrigin.Rewound,
+        _ => false,
+    };
+
+    /// <summary>
+    /// Whether a recorded promotion left the newest timeline of the data. That is never true for a copy on the leader's own timeline, so a copy that is ahead
+    /// of its leader is never rewound or removed. In a standby cluster the remote primary's timeline history is the record, and pg_rewind reads it.
+    /// </summary>
+    private static bool IsExplainedByPromotion(NodeView view, PresentData data)
+    {
+        ClusterState state = view.State;
+        if (state.IsStandbyCluster) return true;
+        if (state.LatestPromotion is not { } latest) return false;
+        // WAL of the leader's timeline may have arrived before recovery found that it cannot switch to it.
+        TimelineId timeline = view.Server is StandbyServer standby ? standby.Timeline : data.Timeline;
+        return timeline < latest.Timeline
+            && (WalOrigin.WhereLeft(state, timeline) is not null || RestoreRules.IsAbandoned(state, timeline) || timeline < state.Lineage[0].Timeline);
+    }
+
+    /// <summary>The permit for a case in which <see cref="Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>
+    internal static DataPermit PermitFor(NodeView view, DataDefect defect, string reason) =>
+        ((DataVerdict.Granted)Judge(view, defect, reason)).Permit;
+}

@@ -1,0 +1,180 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.DataSafety;
+
+/// <summary>Checks whether the local WAL belongs to the cluster's recorded timeline history.</summary>
+public static class WalOrigin
+{
+    /// <summary>Of the thousand events that are kept.</summary>
+    private const int MaximumUntold = 300;
+
+    /// <summary>
+    /// A promotion was begun here that the log never recorded, and another was recorded since: both may have written the same timeline
+    /// number, and no tool can tell the two apart. A winner whose promotion crashed before it was reported is promoted once more under its epoch: what
+    /// was recorded of an earlier promotion says nothing of the last.
+    /// </summary>
+    internal static bool IsOutsideLineage(NodeView view)
+    {
+        if (view.Mark is not { } mark || view.State.LatestPromotion is not { } latest || latest.Epoch.CompareTo(mark.Epoch) <= 0) return false;
+        return !view.State.RecordsPromotion(mark.Epoch, mark.TimelineBefore);
+    }
+
+    /// <summary>Why stopped data does not continue into the leader's lineage, or null when it does as far as the log can tell.</summary>
+    public static string? WhyDiverged(ClusterState state, PresentData data)
+    {
+        Promotion latest = state.LatestPromotion!;
+        if (data.Timeline > latest.Timeline)
+            return $"this member's timeline {data.Timeline} is newer than the leader's timeline {latest.Timeline} and comes from an unrecorded promotion";
+        if (data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false } && !EndsInLineage(state, data))
+            return "this member is a former primary that crashed, and may have WAL that the leader lacks";
+        if (data.Timeline == latest.Timeline) return null;
+        if (WhereLeft(state, data.Timeline) is not { } fork) return $"the cluster's timeline history has no switch point for this member's timeline {data.Timeline}";
+        bool inside = data.IsStandby ? data.ControlLsn <= fork : data.ControlLsn < fork;
+        return inside ? null : $"this member has diverged: the cluster left timeline {data.Timeline} at {fork}, but the local WAL continues to {data.ControlLsn}";
+    }
+
+    /// <summary>Whether the WAL files show that a crashed primary wrote nothing that the leader lacks, as after a revert to an earlier snapshot.</summary>
+    private static bool EndsInLineage(ClusterState state, PresentData data) =>
+        data.WalEnd is { } end && end.Timeline == data.Timeline
+        && end.Lsn <= (end.Timeline == state.LatestPromotion!.Timeline ? state.Lease?.KnownLsn : WhereLeft(state, end.Timeline));
+
+    /// <summary>Where the leader's history left a timeline, as far as the log knows.</summary>
+    internal static Lsn? WhereLeft(ClusterState state, TimelineId timeline)
+    {
+        foreach (Promotion promotion in state.Lineage)
+            if (promotion.ParentTimeline == timeline) return promotion.ForkLsn;
+        foreach (HistoryEntry entry in state.History)
+            if (entry.Timeline == timeline) return entry.SwitchLsn;
+        return null;
+    }
+
+    /// <summary>
+    /// WAL of a timeline number of the leader's history that came from elsewhere: it was streamed from a promotion that the log never recorded.
+    /// PostgreSQL and pg_rewind compare numbers and would go on from it.
+    /// </summary>
+    internal static string? ForeignOrigin(NodeView view)
+    {
+        if (view.State.IsStandbyCluster || view.State.LatestPromotion is not { ParentTimeline.IsKnown: true } latest) return null;
+        (TimelineId timeline, ImmutableArray<TimelineFork> history) = view switch
+        {
+            { Server: StandbyServer standby } => (standby.Timeline, standby.History),
+            { Data: PresentData data } => (data.Timeline, data.History),
+            _ => (default, []),
+        };
+        // A timeline that the leader's history does not have is one that pg_rewind sees.
+        if (timeline != latest.Timeline && WhereLeft(view.State, timeline) is null) return null;
+        foreach (TimelineFork fork in history)
+        {
+            if (WhereLeft(view.State, fork.Timeline) is { } left && fork.SwitchLsn != left)
+                return $"this member's timeline {timeline} branched off timeline {fork.Timeline} at {fork.SwitchLsn}, but the cluster's timeline branched off at {left}";
+        }
+        return null;
+    }
+
+    /// <summary>Why this member has written WAL that PostgreSQL and pg_rewind would take for the leader's, or null.</summary>
+    internal static string? WrittenHere(NodeView view, Led led)
+    {
+        if (RevertRules.IsOverwritten(view)) return "this member ran as a primary on data that went back in time, so its WAL differs from the leader's";
+        TimelineId newest = NewestTimeline(view.Data, view.Server);
+        bool isByHand = view.Data is PresentData data
+            && (Lineages.WasPromotedByHand(view.State, view.Self, data.Incarnation) || Lineages.IsPromotedByHand(view.State, view.Self, view.Report));
+        return isByHand && newest <= led.Promotion.Timeline
+            ? $"this member was promoted manually to timeline {newest}, which differs from the cluster's timeline with the same number"
+            : null;
+    }
+
+    /// <summary>
+    /// Why the WAL here may be of a promotion that the log never recorded, or null. A replica whose agent heard nothing of the group went on receiving, and
+    /// has a timeline above the one that it was pointed to; since then somebody was elected, may have been promoted, and never said so; and another was
+    /// recorded. What the log tells completely needs no doubt; a history that no longer reaches back to the mark, and a mark that cannot be read, are doubted.
+    /// Of a group that was formed anew nobody knows what its log lacks: there doubt is enough to clone from a leader, and never enough to keep what may be the
+    /// best copy out of an election.
+    /// </summary>
+    internal static string? UnknownOrigin(NodeView view)
+    {
+        if (view.State.IsStandbyCluster || view.FollowMark is not { } known || view.State.LatestPromotion is not { } latest || latest.Epoch <= known.Epoch)
+            return null;
+        // It won and was promoted after it was last pointed to anybody: what it had was looked at when it stood, and what followed is its own.
+        if (view.Mark is { } own && own.Epoch > known.Epoch) return null;
+        TimelineId newest = NewestTimeline(view.Data, view.Server);
+        if (view.State.Leadership is Led && IsMadeTwice(view.State, known.Epoch, newest))
+            return $"this member's WAL of timeline {newest} may come from the former remote primary: the remote cluster and this cluster both created a timeline "
+                + "with that number";
+        if (newest <= known.Timeline) return null;
+        if (known.Epoch.Generation != view.State.Generation && view.State.Leadership is not Led) return null;
+        if (!known.Epoch.IsKnown) return $"the origin of this member's WAL of timeline {newest} is unknown, because patroni.raft.following in the data directory cannot be read";
+        string received = $"this member received WAL of timeline {newest} while it was set to follow timeline {known.Timeline} of epoch {known.Epoch}";
+        if (known.Epoch.Generation != view.State.Generation) return $"{received}; the origin of that WAL is unknown, because the Raft group was re-created later";
+        if (!HistoryReachesBackTo(view.State, known)) return $"{received}; the origin of that WAL is unknown, because the cluster's records no longer go back that far";
+        return UnpromotedSince(view.State, known.Epoch, latest.Epoch) is { } unpromoted
+            ? $"{received}; the origin of that WAL is unknown, because epoch {unpromoted} ended without a recorded promotion"
+            : null;
+    }
+
+    /// <summary>
+    /// Whether others may take WAL from this replica: all that is here is of promotions that the log told of before it could arrive. What it reports as its
+    /// state of replication says so.
+    /// </summary>
+    public static bool IsOfKnownOrigin(ClusterState state, FollowMark? followed, DataView data, ServerView server) =>
+        state.LatestPromotion is { } latest && followed is not null && followed.IsFor(latest) && NewestTimeline(data, server) <= followed.Timeline;
+
+    /// <summary>
+    /// Whether a replica that has not reached the group in this life of its agent streams a timeline that it was not pointed to. Until it is known whose it
+    /// is, nothing more is received: the same address may soon serve another's.
+    /// </summary>
+    internal static bool ReceivesUnheard(NodeView view) =>
+        view is { Server: StandbyServer { Upstream: not null }, Data: PresentData, FollowMark: { } known }
+        && NewestTimeline(view.Data, view.Server) > known.Timeline && !view.State.Settings.Pause && !view.State.IsStandbyCluster
+        && !RetryRules.TooSoon(view, ActionKind.Follow);
+
+    internal static TimelineId NewestTimeline(DataView data, ServerView server)
+    {
+        TimelineId running = server is StandbyServer standby ? standby.Timeline : default;
+        if (data is not PresentData present) return running;
+        TimelineId stored = present.NewestWal > present.Timeline ? present.NewestWal : present.Timeline;
+        return running > stored ? running : stored;
+    }
+
+    private static bool HistoryReachesBackTo(ClusterState state, FollowMark known) =>
+        state.EventCount - state.Events.Length <= known.Events;
+
+    /// <summary>Whether the mark is written anew, so that the history still reaches back to it if this agent hears nothing for long.</summary>
+    internal static bool GrowsOld(ClusterState state, FollowMark known) => state.EventCount - known.Events > MaximumUntold;
+
+    internal static Epoch? UnpromotedSince(ClusterState state, Epoch after, Epoch before)
+    {
+        foreach (EventRecord record in state.Events)
+        {
+            Epoch? begun = record.Event switch { LeaderElected { Follows: false } elected => elected.Epoch, FollowingEnded ended => ended.Epoch, _ => null };
+            if (begun is { } epoch && epoch > after && epoch < before && !state.RecordsPromotion(epoch)) return epoch;
+        }
+        return null;
+    }
+
+    /// <summary>
+    /// Whether the log knows two timelines of this number, one that a remote primary made and one that the cluster made itself since it left that one: the new
+    /// primary had not received the first, and took the number again. A member that was away since then may have either.
+    /// </summary>
+    private static bool IsMadeTwice(ClusterState state, Epoch after, TimelineId timeline)
+    {
+        foreach (EventRecord record in state.Events)
+        {
+            if (record.Event is not FollowingEnded left || left.Epoch <= after) continue;
+            if (HasTimeline(promotion => promotion.Epoch < left.Epoch) && HasTimeline(promotion => promotion.Epoch >= left.Epoch)) return true;
+        }
+        return false;
+
+        bool HasTimeline(Func<Promotion, bool> isOfThen) => Known().Any(promotion => promotion.Timeline == timeline && isOfThen(promotion));
+
+        // A mark from before the cluster was removed is in data of that cluster; a later one may be in data of another.
+        IEnumerable<Promotion> Known() =>
+            state.FormerLineage is { Length: > 0 } former && after < former[^1].Epoch ? former.Concat(state.Lineage) : state.Lineage;
+    }
+}

@@ -1,0 +1,52 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Elections;
+
+/// <summary>
+/// In strict synchronous mode a new primary commits only when a standby follows it. If all other members have more WAL,
+/// they would need pg_rewind or a re-clone first. The winner therefore fetches that WAL before its promotion.
+/// </summary>
+internal static class CatchUpRules
+{
+    /// <summary>
+    /// So little is applied well within the time of a promotion, and not before the next look, however late that comes. What was received may end within a
+    /// record, and is never applied to its end.
+    /// </summary>
+    internal const long LittleWalBytes = 256 * 1024 * 1024;
+
+    /// <summary>The winner has every acknowledged commit without this step.</summary>
+    private const long LimitMs = 3_000;
+
+    /// <summary>The member that the election of the current lease named as the source, or null.</summary>
+    public static CandidateVerdict? Source(ClusterState state) =>
+        state.Events.LastOrDefault(static record => record.Event is LeaderElected)?.Event is LeaderElected { WalSource: { } source } won
+        && won.Epoch == state.Lease?.Epoch
+            ? won.Candidates.FirstOrDefault(candidate => candidate.Node == source)
+            : null;
+
+    /// <summary>Whether there is a source and little to replay. PostgreSQL streams only after it has replayed its own WAL.</summary>
+    public static bool IsNear(NodeView view, StandbyServer standby) =>
+        Source(view.State) is { } source && Lsn.Lag(standby.ReplayLsn, source.EndOfWal) <= LittleWalBytes;
+
+    /// <summary>The winner's next step; null when the promotion can go ahead.</summary>
+    public static Decision? Decide(NodeView view, StandbyServer standby)
+    {
+        if (standby.AppliesLate || Source(view.State) is not { } source) return null;
+        ActionResult? last = view.LastAction?.Context == ActionContexts.ContextOf(view.State) ? view.LastAction : null;
+        bool isBehind = standby.ReachedLsn < (Lsn)source.EndOfWal;
+        string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
+        // Following would bring back a restore_command that hangs.
+        if (standby is { Upstream: null, Recovery.WithoutArchiveSinceMs: null } && last is null && isBehind && IsNear(view, standby))
+            return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));
+        if (standby.Upstream != source.Node || last is { Succeeded: false }) return null;
+        return isBehind && view.NowMs - last?.EndedMs < LimitMs
+            ? Decision.Wait(NodeRule.LeaderCatchUp, reason)
+            : Decision.Do(NodeRule.LeaderCatchUp, $"disconnecting from {source.Node} before the promotion", new RunAction(new FollowAction(null)));
+    }
+}

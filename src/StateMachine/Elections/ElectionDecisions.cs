@@ -1,0 +1,219 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Failsafe;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Poolers;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Elections;
+
+/// <summary>Decides whether and with which WAL position a member stands in a leader election.</summary>
+internal static class ElectionDecisions
+{
+    /// <summary>How long a former primary that is not meant to win stays stopped. An election usually ends sooner.</summary>
+    internal const long YieldMs = 400;
+
+    internal static Decision WhenVacant(NodeView view, Vacancy vacancy)
+    {
+        // Who may not lead and stands all the same says what it has, and cannot win.
+        int priority = FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? view.Traits.FailoverPriority : 0;
+        if (vacancy.Stands.TryGetValue(view.Self, out Stand? stand))
+        {
+            bool mayLead = priority > 0, couldLead = stand.FailoverPriority > 0;
+            if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
+                return Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
+                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member's WAL changed after it became a candidate")));
+            // The candidate of a switchover did not disconnect, and another member may win now.
+            if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !RetryRules.FailedHere(view, ActionKind.Follow))
+                return DetachForElection();
+            bool isStandby = view.Server is StandbyServer { LowLimits: "" } || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
+            return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
+                && !view.Disks.IsTroubled && mayLead == couldLead
+                ? Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election")
+                : Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
+                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self,
+                        view.Disks.IsTroubled ? view.Disks.Reason
+                        : view.Server is StandbyServer { LowLimits.Length: > 0 } low ? RecoveryDecisions.WhyReplayWaits(low)
+                        : mayLead == couldLead ? "PostgreSQL is no longer running as a standby"
+                        : mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set")));
+        }
+        // The election does not wait for a non-voter, so its answer would only add to the Raft log.
+        if (view.State.Peers.GetValueOrDefault(view.Self) is { IsNonVoter: true } own && !NonVoterRules.TakesPartInElections(view.State, own))
+            return ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? Decision.Wait(NodeRule.ElectionDeclined, "a non-voter takes no part in leader elections");
+        if (WhyDecline(view) is { } reason) return ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason);
+        if (!ClientRules.IsAsked(view) && WhyPromotionWaits(view) is { } failure)
+        {
+            Decision declined = DeclineOnce(view, vacancy, failure);
+            return declined.Effects.IsEmpty ? Decision.Wait(NodeRule.ElectionPromotionFailed, failure) : declined;
+        }
+        if (FailsafeRules.IsPromised(view))
+            return Decision.Wait(NodeRule.FailsafePromised,
+                $"failsafe mode: this replica confirmed {view.Promise!.Holder} as primary and cannot be a candidate until that acknowledgement expires");
+        if (view.State.Settings.Pause && vacancy.Candidate != view.Self
+            && !(vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" }))
+            return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
+
+        if (RaceBackoff(view, vacancy) is { } backoff) return backoff;
+
+        switch (view.Server)
+        {
+            // Neither the end of its WAL nor how its promotion goes could be asked.
+            case ServerRefusing refusing:
+                return DeclineOnce(view, vacancy, refusing.Reason);
+            case ServerStopped when RetryRules.TooSoonHere(view, ActionKind.StartStandby):
+                return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {RetryRules.AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
+            case ServerStopped when Yields(view, vacancy):
+                return Decision.Wait(NodeRule.ElectionYield, "waiting for the leader election before starting PostgreSQL as a standby");
+            case ServerStopped:
+                return Decision.Do(NodeRule.ElectionRecover, "starting PostgreSQL as a standby to find its last WAL position for the leader election",
+                    new RunAction(new StartStandbyAction(null)));
+            // It would end in its promotion. Every standby of the same primary waits like this one: each restarts itself, or nobody could be elected.
+            case StandbyServer { LowLimits.Length: > 0 } low:
+                return RetryRules.TooSoon(view, ActionKind.Restart)
+                    ? DeclineOnce(view, vacancy, $"{RecoveryDecisions.WhyReplayWaits(low)}, and the restart failed: {RetryRules.AttemptsOf(view, ActionKind.Restart)!.Reason}")
+                    : Decision.Do(NodeRule.ElectionLowLimits, $"{RecoveryDecisions.WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the leader election",
+                        new RunAction(new RestartAction(null, null)));
+            // What it receives after it has stood could still be acknowledged, and whoever wins by what it stood with would not have it.
+            case StandbyServer { Upstream: { } upstream } when RetryRules.FailedHere(view, ActionKind.Follow) && MayFormerWrite(view, vacancy):
+                return RetryRules.TooSoonHere(view, ActionKind.Follow)
+                    ? Decision.Wait(NodeRule.PledgeDetachFailed,
+                        $"not a candidate yet: the previous leader's lease may still be valid, and disconnecting from {upstream} failed: {RetryRules.WhyLater(view, ActionKind.Follow)}")
+                    : CommonDecisions.Detach(NodeRule.ElectionDetach, $"disconnecting replication from {upstream} before the leader election, because the previous leader's lease may still be valid");
+            case StandbyServer { Upstream: not null } attached when !RetryRules.FailedHere(view, ActionKind.Follow)
+                && !(IsSoleCandidate(view, vacancy) && (view.SeenBeforeVacancy || attached.EndOfWal > vacancy.RequiredLsn)):
+                return DetachForElection();
+            case StandbyServer seen when view.SeenBeforeVacancy && !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)):
+                return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
+            case StandbyServer server when EndToStandWith(view.State, server) is { IsValid: true } end:
+                var data = (PresentData)view.Data;
+                return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
+                    new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end, ReplayLsn: default, priority,
+                        server.History)
+                    { Continuity = ContinuityOf(view) }));
+            case StandbyServer:
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "PostgreSQL is still replaying WAL, so its last WAL position is not known yet");
+            case ServerStarting starting:
+                return StandWithoutSql(view, vacancy, starting, priority);
+            default:
+                return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
+        }
+    }
+
+    /// <summary>The winner, or a former winner that comes back, may be promoted under the timeline number that the next one takes too.</summary>
+    private static Decision DetachForElection() =>
+        CommonDecisions.Detach(NodeRule.ElectionDetach, "disconnecting replication before the leader election, to avoid receiving WAL from an unrecorded promotion");
+
+    /// <summary>
+    /// Whether only this member can win, after a clean shutdown of the primary. No WAL follows the shutdown checkpoint until this
+    /// member is promoted, so the member need not disconnect once it has that checkpoint.
+    /// </summary>
+    private static bool IsSoleCandidate(NodeView view, Vacancy vacancy) =>
+        vacancy is { Reason: VacancyReason.Switchover, RequiredLsn.IsValid: true, Former: null } && vacancy.Candidate == view.Self
+        && !view.State.IsStandbyCluster;
+
+    private static bool HasReplayedShutdown(NodeView view, Vacancy vacancy, StandbyServer server) =>
+        server.Timeline == view.State.LatestPromotion?.Timeline && server.ReplayLsn > vacancy.RequiredLsn && server.EndOfWal > vacancy.RequiredLsn;
+
+    /// <summary>A former primary that starts after the election can follow the winner at once, and takes no resources from the promotion.</summary>
+    private static bool Yields(NodeView view, Vacancy vacancy) =>
+        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.VacancyAtMs < YieldMs
+        && (vacancy.Candidate is { } candidate
+            ? vacancy.Reason == VacancyReason.Switchover && candidate != view.Self
+            : vacancy.Reason == VacancyReason.StartFailed);
+
+    /// <summary>A member whose promotion failed stays out of elections for a while, so that slower candidates get their turn.</summary>
+    private static string? WhyPromotionWaits(NodeView view) =>
+        RetryRules.TooSoon(view, ActionKind.Promote) ? $"the last promotion of this member failed: {RetryRules.WhyLater(view, ActionKind.Promote)}" : null;
+
+    private static DataContinuity ContinuityOf(NodeView view) =>
+        view.MissingWal is not null ? DataContinuity.Reverted
+        : view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel ? DataContinuity.Continuous
+        : RevertRules.LacksOwnPromotion(view) ? DataContinuity.Refilled
+        : view.HasStreamedSinceStart ? DataContinuity.Continuous
+        : DataContinuity.Restarted;
+
+    /// <summary>
+    /// The end of a standby's WAL. One that applies late would have to apply everything to know it, and where it is the only member it competes with nobody.
+    /// </summary>
+    private static Lsn<ProvenEnd> EndToStandWith(ClusterState state, StandbyServer server) =>
+        server.EndOfWal.IsValid || !RecoveryDecisions.AppliesLate(state) ? server.EndOfWal : ((Lsn)server.ReplayLsn).As<ProvenEnd>();
+
+    /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
+    private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>
+        vacancy.Former is { } former && view.NowMs - view.VacancyAtMs < former.TtlMs;
+
+    /// <summary>
+    /// <c>primary_race_backoff</c>: a primary whose WAL still arrives lives, and only its agent is unresponsive. As long as that lasts, at most for
+    /// the configured time, nobody stands; and for one <c>loop_wait</c> in any case, because what arrived last says nothing yet. What was released
+    /// after a verified stop, or is asked for by an operator, needs no such doubt.
+    /// </summary>
+    private static Decision? RaceBackoff(NodeView view, Vacancy vacancy)
+    {
+        DynamicConfiguration settings = view.State.Settings;
+        if (settings.PrimaryRaceBackoffMs <= 0 || vacancy.Reason != VacancyReason.LeaseExpired || vacancy.Candidate is not null) return null;
+        if (settings.Pause || settings.IsStandbyCluster || view.Server is not StandbyServer || view.WalArrivedAtMs == 0) return null;
+        long leftMs = view.VacancyAtMs + settings.PrimaryRaceBackoffMs - view.NowMs;
+        bool advancing = view.Server is StandbyServer { IsStreaming: true } && view.NowMs - view.WalArrivedAtMs <= settings.LoopWaitMs;
+        return leftMs > 0 && (advancing || leftMs > settings.PrimaryRaceBackoffMs - settings.LoopWaitMs)
+            ? Decision.Wait(NodeRule.ElectionRaceBackoff, $"waiting another {leftMs} ms (primary_race_backoff), because WAL from the previous primary may still arrive")
+            : null;
+    }
+
+    private static string? WhyDecline(NodeView view) => view.Data switch
+    {
+        NoData => "the data directory is empty",
+        UnfinishedData unfinished => $"the data directory is incomplete: the {unfinished.Work} operation was interrupted",
+        UnusableData unusable => unusable.Reason,
+        _ when view.Disks.IsTroubled => view.Disks.Reason,
+        _ when view.Traits.FailoverPriority <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
+        _ when WalOrigin.IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
+        _ when WalOrigin.UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
+        _ when view.BadRecord is { } bad => $"{bad}; the member must be re-cloned from a leader",
+        _ => ClientRules.IsAsked(view) ? null : FencingDecisions.WhyUnprotected(view),
+    };
+
+    internal static Decision DeclineOnce(NodeView view, Vacancy vacancy, string reason)
+    {
+        if (vacancy.Declines.TryGetValue(view.Self, out Decline? known) && known.Reason == reason)
+            return Decision.Wait(NodeRule.ElectionDeclined, reason);
+        Incarnation incarnation = view.Data is PresentData data ? data.Incarnation : default;
+        return Decision.Do(NodeRule.ElectionDecline, reason, new Propose(new DeclineElection(vacancy.Id, view.Self, incarnation, reason)));
+    }
+
+    /// <summary>
+    /// A standby opens for SQL only when it knows all running transactions. After a restart from a checkpoint at which a transaction had more than 64
+    /// subtransactions, that takes further WAL from a primary. It can be promoted all the same.
+    /// </summary>
+    private static Decision StandWithoutSql(NodeView view, Vacancy vacancy, ServerStarting starting, int priority)
+    {
+        if (RecoveryDecisions.EndWithoutSql(view) is { } end)
+        {
+            return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {end.Timeline} and WAL up to {end.Lsn}, as read from the WAL files",
+                new Propose(new StandForElection(vacancy.Id, view.Self, ((PresentData)view.Data).Incarnation, end.Timeline, end.Lsn, ReplayLsn: default,
+                    priority, end.History)
+                { Continuity = ContinuityOf(view) }));
+        }
+        if (starting.Recovery.IsIdle && !view.IsDetached && !RetryRules.TooSoon(view, ActionKind.Restart))
+        {
+            return Decision.Do(NodeRule.ElectionDetach, "PostgreSQL does not accept connections yet; restarting it without an upstream before the leader election",
+                new RunAction(new RestartAction(null, null)));
+        }
+        return AwaitRecovery(view, vacancy, NodeRule.ElectionRecovering, "PostgreSQL is not ready for the leader election yet");
+    }
+
+    /// <summary>After one ttl the member declines, so that the reason is visible. It still stands as soon as it can.</summary>
+    private static Decision AwaitRecovery(NodeView view, Vacancy vacancy, NodeRule rule, string reason) =>
+        RecoveryDecisions.BypassArchive(view, null) ?? (view.NowMs - view.VacancyAtMs > view.State.Settings.TtlMs
+            ? DeclineOnce(view, vacancy, $"{reason}; see the PostgreSQL log of {view.Self}")
+            : Decision.Wait(rule, reason));
+}

@@ -1,0 +1,72 @@
+using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Elections;
+
+/// <summary>How long a leader election waits for members that have not answered.</summary>
+internal static class ElectionTimeouts
+{
+    private const long LongestWaitMs = 1_000;
+
+    /// <summary>When no missing answer can change the winner, answers are awaited only so that <c>explain</c> can show them.</summary>
+    private const long DecidedWaitMs = 200;
+
+    /// <summary>The usual wait, in milliseconds.</summary>
+    public static long UsualMs(ClusterState state) => Math.Min(state.Settings.LoopWaitMs, LongestWaitMs);
+
+    /// <summary>When the election is closed, CLOCK_BOOTTIME milliseconds.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="vacancy">Its open election.</param>
+    /// <param name="clock">The Raft leader's timers.</param>
+    /// <param name="startedMs">When the Raft leader's agent started.</param>
+    public static long DueMs(ClusterState state, Vacancy vacancy, ExpiryTimers clock, long startedMs)
+    {
+        // A longer wait protects no data if the winner has every acknowledged commit.
+        if (PreferredWinner(state, vacancy) is { } winner)
+        {
+            if (vacancy.Reason == VacancyReason.Switchover && ElectionRules.HasShutdown(state, vacancy, winner)) return clock.VacancyAtMs + UsualMs(state);
+            if (IsProvenSynchronous(state, vacancy, winner)) return clock.VacancyAtMs + (IsDecided(state, vacancy) ? DecidedWaitMs : UsualMs(state));
+        }
+        long ttlMs = state.Settings.TtlMs;
+        bool triedWithTheseAnswers = vacancy.LastFruitlessIndex > 0 && vacancy.LastAnswerIndex <= vacancy.LastFruitlessIndex;
+        if (triedWithTheseAnswers) return clock.FruitlessAtMs + ttlMs;
+        // Whoever else is slow to answer is better than a node that people work on.
+        bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
+        long due = clock.VacancyAtMs
+            + (onlySpared ? ttlMs : AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, SwitchoverRules.CandidateWaitMs) : UsualMs(state));
+        // After a restart of the whole cluster, the member with the most WAL may be the last one to start.
+        bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
+        return groupJustStarted ? Math.Max(due, startedMs + ttlMs) : due;
+    }
+
+    /// <summary>Whether the candidate of a switchover has yet to answer. A timeout opens the election to all members.</summary>
+    private static bool AwaitsCandidate(ClusterState state, Vacancy vacancy) =>
+        state.Handover is not null && vacancy is { Reason: VacancyReason.Switchover, Candidate: { } candidate } && !HasAnswered(vacancy, candidate)
+        && state.Members.GetValueOrDefault(candidate) is { Presence: MemberPresence.Alive };
+
+    /// <summary>The present winner of an election that is open to all members; null if there is none, or if it wins only as a last resort.</summary>
+    private static Stand? PreferredWinner(ClusterState state, Vacancy vacancy) =>
+        vacancy.Candidate is null && vacancy.FormerEpoch.Generation == state.Generation && ElectionRules.Judge(state, vacancy).Winner is { } winner
+        && !vacancy.Barred.Contains(winner.Node) && state.Members.GetValueOrDefault(winner.Node) is { Maintenance: null }
+            ? winner
+            : null;
+
+    /// <summary>
+    /// Whether the synchronous set proves that the winner has every acknowledged commit. A standby that was restarted proves
+    /// nothing, because its files may have been replaced by a snapshot. Lower feature levels do not record restarts.
+    /// </summary>
+    private static bool IsProvenSynchronous(ClusterState state, Vacancy vacancy, Stand winner) =>
+        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, Handover: not { AcceptsDataLoss: true } }
+        && state.Sync.Contains(winner.Node, winner.Incarnation)
+        && vacancy.Stands.Values.All(stand => stand.Continuity == DataContinuity.Continuous || !state.Sync.Contains(stand.Node, stand.Incarnation));
+
+    /// <summary>Only the synchronous set can win. In strict mode the other members matter as well, for <see cref="CatchUpRules"/>.</summary>
+    private static bool IsDecided(ClusterState state, Vacancy vacancy) =>
+        state.Settings is { SynchronousFastFailover: true, SynchronousModeStrict: false }
+        && state.Sync.Standbys.All(member => HasAnswered(vacancy, member.Node));
+
+    private static bool HasAnswered(Vacancy vacancy, NodeName node) => vacancy.Stands.ContainsKey(node) || vacancy.Declines.ContainsKey(node);
+}

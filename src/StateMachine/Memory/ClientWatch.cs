@@ -1,0 +1,29 @@
+using Patroni.Raft.StateMachine.Poolers;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Memory;
+
+/// <summary>Since when this node knows that clients wait, by its own clock.</summary>
+/// <param name="Index">By which order; 0 when none do.</param>
+/// <param name="HeldAtMs">Since when, CLOCK_BOOTTIME milliseconds.</param>
+/// <param name="OverAtMs">Since when they need not any more; null while they must.</param>
+public sealed record ClientWatch(long Index, long HeldAtMs, long? OverAtMs)
+{
+    /// <summary>No clients wait.</summary>
+    public static ClientWatch None { get; } = new(0, 0, null);
+
+    /// <summary>The primary from whose clients the last ones were that waited; null when none did.</summary>
+    public NodeName? Former { get; init; }
+
+    /// <summary>Since when these have gone on, CLOCK_BOOTTIME milliseconds; null while clients wait.</summary>
+    public long? WentOnAtMs { get; init; }
+
+    /// <summary>Takes note of the state.</summary>
+    public ClientWatch Observe(ClusterState state, long nowMs)
+    {
+        if (state.HeldClients is not { } hold) return Index == 0 ? this : None with { Former = Former, WentOnAtMs = nowMs };
+        bool isKnown = hold.Index == Index, isOver = ClientRules.IsOver(state);
+        return isKnown && isOver == OverAtMs is not null ? this : new(hold.Index, isKnown ? HeldAtMs : nowMs, isOver ? nowMs : null) { Former = hold.Node };
+    }
+}

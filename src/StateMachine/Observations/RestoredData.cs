@@ -1,0 +1,13 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>
+/// The cluster's data as of an earlier time: restored from a backup beside the data directory of the primary, promoted for itself, and stopped cleanly.
+/// </summary>
+/// <param name="SystemIdentifier">Database system identifier.</param>
+/// <param name="Timeline">The timeline that the promotion began.</param>
+/// <param name="History">The history of that timeline, oldest first.</param>
+public sealed record RestoredData(ulong SystemIdentifier, TimelineId Timeline, ImmutableArray<TimelineFork> History);

@@ -1,0 +1,16 @@
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>Questions about the observed PostgreSQL that several features ask.</summary>
+public static class ServerFacts
+{
+    /// <summary>Whether PostgreSQL is up as a primary, whether or not it lets its agent ask.</summary>
+    public static bool RunsAsPrimary(ServerView server) => server is PrimaryServer or ServerRefusing { Role: PostgresRole.Primary };
+
+    /// <summary>
+    /// Whether this data is not the cluster's: of another system, or there is no cluster yet. What people run with it is theirs. It is not armed, not fenced
+    /// and not stopped, unless this node has proposed to adopt it.
+    /// </summary>
+    public static bool IsStranger(ClusterState state, DataView data) => data is PresentData present && present.SystemIdentifier != state.SystemIdentifier;
+}

@@ -1,0 +1,68 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Poolers;
+
+/// <summary>
+/// When clients that wait in their poolers for a switchover may go on, and who sees to it. The primary does: the next one, or the present one when nothing
+/// came of it. Every other node that knows the poolers does it after a moment, and each by its own clock when the log falls silent: no pooler waits for a node
+/// that died.
+/// </summary>
+public static class ClientRules
+{
+    /// <summary>How long the others leave it to the primary, in milliseconds.</summary>
+    public const long OthersWaitMs = 2_000;
+
+    /// <summary>
+    /// How long load balancers may take the former primary for the present one after clients have gone on, in milliseconds: with packaging/haproxy.cfg they
+    /// notice within 0.6 s after its end, and clients do not go on before 0.2 s of that are over.
+    /// </summary>
+    public const long ForgetMs = 1_000;
+
+    /// <summary>Whether there is a primary to go on with, as far as the log tells.</summary>
+    public static bool IsOver(ClusterState state) =>
+        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || !state.InterruptsPrimary(hold.RequestIndex));
+
+    /// <summary>The poolers that this node has to tell now.</summary>
+    public static ImmutableArray<string> Due(NodeView view) => view.State.HeldClients is { } hold && MayGoOn(view) ? Due(view, hold) : [];
+
+    /// <summary>What the log does not know yet of poolers that were told.</summary>
+    public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
+
+    /// <summary>Whether the time is over for which clients wait at most.</summary>
+    public static bool IsOverdue(NodeView view) => view.NowMs - view.ClientWatch.HeldAtMs >= view.Traits.ResumeTimeoutMs;
+
+    /// <summary>When <see cref="Due(NodeView)"/> may have another answer although nothing happens, CLOCK_BOOTTIME milliseconds; null when it will not.</summary>
+    public static long? NextMs(NodeView view) => view.State.HeldClients is null
+        ? (view.ClientWatch.WentOnAtMs is { } wentOn && wentOn + ForgetMs > view.NowMs ? wentOn + ForgetMs : null)
+        : view.Traits.Poolers.IsEmpty || IsOverdue(view)
+        ? null
+        : view.ClientWatch.OverAtMs is { } over && over + OthersWaitMs > view.NowMs
+            ? over + OthersWaitMs
+            : view.ClientWatch.HeldAtMs + view.Traits.ResumeTimeoutMs;
+
+    private static ImmutableArray<string> Due(NodeView view, ClientHold hold) =>
+        [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Poolers.HasResumed(hold, pooler))];
+
+    private static IEnumerable<ReportResumed> News(NodeView view, ClientHold hold) =>
+        hold.Poolers.Where(pooler => view.Poolers.HasResumed(hold, pooler)).Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
+
+    private static bool MayGoOn(NodeView view)
+    {
+        if (IsOverdue(view)) return true;
+        if (!view.StateIsCurrent || view.ClientWatch.OverAtMs is not { } over) return false;
+        return view.NowMs - over >= OthersWaitMs
+            || (view.State.Leader == view.Self && view.Server is PrimaryServer
+                && !(view.Interrupts && view.RunningAction is ActionKind.Stop or ActionKind.Restart));
+    }
+
+    /// <summary>
+    /// Whether others need to hear what this node has before one of them can be elected (quorum mode): then it says so also where it may never lead, and for a
+    /// candidate that people named in pause.
+    /// </summary>
+    internal static bool IsAsked(NodeView view) =>
+        view.State.Sync.Quorum > 0 && view.Data is PresentData data && view.State.Sync.Covers(view.Self, data.Incarnation);
+}

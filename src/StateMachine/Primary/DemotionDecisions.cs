@@ -1,0 +1,50 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Primary;
+
+/// <summary>Stops the primary when the cluster becomes a standby cluster.</summary>
+internal static class DemotionDecisions
+{
+    /// <summary>
+    /// The cluster's own primary is to follow another. It writes until it stops, and it stops only cleanly: then the log knows where all that was acknowledged
+    /// ends, and from there on there is no way back but a promotion. Null when nothing of the kind is wished.
+    /// </summary>
+    internal static Decision? Demote(NodeView view, Led led)
+    {
+        if (view.State.Following is not { HasBegun: false } wanted || view.Data is not PresentData data) return null;
+        if (view.State.Settings.Pause)
+            return Decision.Wait(NodeRule.PauseNoDemotion,
+                "the cluster is paused; the demotion to a standby cluster starts after patroni-raft resume");
+        if (view.Server is ServerStopped)
+        {
+            if (data is { IsStandby: false, ShutDownCleanly: true } && !RetryRules.FailedHere(view, ActionKind.Stop))
+            {
+                return Decision.Do(NodeRule.DemotionRecord,
+                    $"PostgreSQL has stopped with its shutdown checkpoint at {data.ControlLsn}; the cluster follows the remote primary from now on",
+                    new Propose(new FollowRemote(led.Lease.Epoch, view.Self, wanted.RequestIndex, data.Timeline, LeaseDecisions.ShutdownLsn(view))));
+            }
+            string why = RetryRules.FailedHere(view, ActionKind.Stop) ? view.LastAction!.Reason : "the primary did not stop cleanly";
+            return data.IsStandby || RetryRules.FailedHere(view, ActionKind.StartPrimary) ? null
+                : Decision.Do(NodeRule.DemotionRestart,
+                    $"{why}; starting the primary again, because the demotion requires a clean shutdown with all WAL archived",
+                    new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
+        }
+        if (view.Server is not PrimaryServer) return null;
+        if (RetryRules.TooSoon(view, ActionKind.Stop))
+            return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
+        // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
+        return view.ArchiveWaiting > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
+            ? Decision.Wait(NodeRule.DemotionArchive,
+                $"the demotion is waiting for archive_command to archive {view.ArchiveWaiting} WAL files; until then the primary "
+                    + "still accepts writes")
+            : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
+                new RunAction(new StopAction(true) { IsDemotion = true }));
+    }
+}

@@ -1,0 +1,170 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Elections;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Primary;
+
+/// <summary>Takes the winner of an election from its first lease renewal to the recorded promotion.</summary>
+internal static class PromotionDecisions
+{
+    /// <summary>A replay that stands still for so long waits for something that only a promotion ends, such as a pause.</summary>
+    private const long StandstillMs = 60_000;
+
+    internal static Decision WhenElected(NodeView view, LeaderLease lease)
+    {
+        bool created = view.State.Lineage.IsEmpty && view.Data is PresentData { IsStandby: false };
+        if (RecoveryDecisions.BypassArchive(view, null) is { } bypass) return bypass;
+        switch (view.Server)
+        {
+            case ServerStopped
+                when RetryRules.FailedHere(view, ActionKind.StartPrimary) || RetryRules.FailedHere(view, ActionKind.StartStandby)
+                    || RetryRules.FailedHere(view, ActionKind.Promote):
+                return LeaseDecisions.Release(view, lease, VacancyReason.PromotionFailed, view.LastAction!.Reason);
+            case ServerStopped when (RetryRules.FailedUnder(view, ActionKind.Promote) ?? RetryRules.FailedUnder(view, ActionKind.StartStandby)) is { } repeated:
+                return LeaseDecisions.Release(view, lease, VacancyReason.PromotionFailed, repeated.Reason);
+            case ServerStopped when created:
+                return Decision.Do(NodeRule.LeaderStartNew, "starting the new cluster's first primary", new RunAction(new StartPrimaryAction(lease.Epoch)));
+            case ServerStopped:
+                return Decision.Do(NodeRule.LeaderStartToPromote, "PostgreSQL stopped before its promotion; starting it as a standby first",
+                    new RunAction(new StartStandbyAction(null)));
+            case StandbyServer or ServerStarting when RetryRules.FailedHere(view, ActionKind.Promote):
+                return GiveUpPromotion(view);
+            case StandbyServer { LowLimits.Length: > 0 } low when !RetryRules.FailedHere(view, ActionKind.Restart):
+                return Decision.Do(NodeRule.LeaderLowLimits, $"{RecoveryDecisions.WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the promotion",
+                    new RunAction(new RestartAction(null, null)));
+            case StandbyServer behind when CatchUpRules.Decide(view, behind) is { } step:
+                return step;
+            case StandbyServer late when ApplyFirst(view, late) is { } before:
+                return before;
+            case StandbyServer when SyncDecisions.PrepareSynchronous(view, lease) is { } first:
+                return first.Rule == NodeRule.LeaderSyncNames && IsWinnerOverdue(view) ? GiveUpNames(view, first) : first;
+            case StandbyServer:
+                return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
+            case PrimaryServer primary:
+                return ReportPromotion(view, lease, primary);
+            // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
+            case ServerStarting { Recovery.IsIdle: true } when !view.IsDetached && !IsPromotedHere(view)
+                && CatchUpRules.Source(view.State) is not null && !RetryRules.TooSoon(view, ActionKind.Restart):
+                return Decision.Do(NodeRule.LeaderCatchUp, "restarting PostgreSQL without an upstream before the promotion",
+                    new RunAction(new RestartAction(null, null)));
+            case ServerStarting when !IsPromotedHere(view) && RecoveryDecisions.EndWithoutSql(view) is { } end:
+                return PromoteWithoutSql(view, lease, end);
+            case ServerStarting starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
+                return LeaderDecisions.GiveUpStart(view, LeaderDecisions.NotStarted(view));
+            // A promotion that cannot be reported makes nobody a primary.
+            case ServerRefusing refusing when !view.State.Settings.Pause && view.NowMs - refusing.SinceMs > view.State.Settings.TtlMs:
+                return LeaderDecisions.GiveUpStart(view, refusing.Reason);
+            case ServerRefusing refusing:
+                return Decision.Wait(NodeRule.LeaderRefused, refusing.Reason);
+            // It serves nobody yet, so nobody loses anything; and while it holds the lease nobody else can be promoted.
+            case ServerUnresponsive when HungServer.IsHung(view) && !view.State.Settings.Pause:
+                return Decision.Do(NodeRule.LeaderHung, $"{HungServer.HungReason}, and its promotion is not recorded yet; killing PostgreSQL so that another member can take over",
+                    new Fence { GivesUpStart = HungServer.HungReason });
+            default:
+                return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
+        }
+    }
+
+    /// <summary>Whether the vacancy began more than a ttl ago, and its winner could not set the synchronous standby names.</summary>
+    private static bool IsWinnerOverdue(NodeView view) => view.Sync.Failure.Length > 0 && view.NowMs - view.VacancyAtMs > view.State.Settings.TtlMs;
+
+    private static bool IsPromotedHere(NodeView view) =>
+        view.LastAction is { Kind: ActionKind.Promote } last && last.Context == ActionContexts.ContextOf(view.State);
+
+    private static Decision GiveUpNames(NodeView view, Decision retry) => SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)
+        ? LeaderDecisions.GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Sync.Failure}")
+        : retry with { Rule = NodeRule.LeaderStartOverdue };
+
+    internal static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
+    {
+        if (UnrecordedHistory(view.State, view.Self, primary) is { IsEmpty: false } missing)
+            return Decision.Do(NodeRule.LeaderReportHistory, "adding missing timeline switches to the cluster's timeline history",
+                new Propose(new AppendHistory(lease.Epoch, missing)));
+        bool first = view.State.Lineage.IsEmpty || primary.History.IsEmpty;
+        TimelineFork? fork = first ? null : primary.History[^1];
+        return Decision.Do(NodeRule.LeaderReportPromoted, $"PostgreSQL is primary on timeline {primary.Timeline}",
+            new Propose(new ReportPromoted(lease.Epoch, view.Self, primary.Timeline, fork?.Timeline ?? default, fork?.SwitchLsn ?? default)));
+    }
+
+    /// <summary>
+    /// Switches of timeline before the newest that the log does not know, or knows otherwise: a promotion whose report was lost, the past of an adopted
+    /// cluster, or what another node said of promotions that came to nothing. Without them nobody could tell whether WAL of a timeline that was left there
+    /// belongs to the leader's history. What precedes the newest recorded promotion is settled.
+    /// </summary>
+    private static ImmutableArray<HistoryEntry> UnrecordedHistory(ClusterState state, NodeName holder, PrimaryServer primary)
+    {
+        TimelineId last = state.History.IsEmpty ? default : state.History[^1].Timeline;
+        TimelineId settled = state.LatestPromotion?.Timeline ?? default;
+        var missing = ImmutableArray.CreateBuilder<HistoryEntry>();
+        int earlier = state.Lineage.IsEmpty ? primary.History.Length : primary.History.Length - 1;
+        for (int i = 0; i < earlier; i++)
+        {
+            TimelineFork fork = primary.History[i];
+            bool unknown = fork.Timeline > last || (fork.Timeline >= settled && IsOtherwiseKnown(state, fork));
+            // What follows a switch that the log knows otherwise came from there too.
+            if (!unknown && missing.Count == 0) continue;
+            SwitchNote? note = primary.Notes.FirstOrDefault(known => known.Timeline == fork.Timeline);
+            missing.Add(new(fork.Timeline, fork.SwitchLsn, note?.Reason ?? "", note?.UnixMs ?? 0, holder));
+        }
+        return missing.ToImmutable();
+    }
+
+    private static bool IsOtherwiseKnown(ClusterState state, TimelineFork fork)
+    {
+        foreach (HistoryEntry entry in state.History)
+            if (entry.Timeline == fork.Timeline) return entry.SwitchLsn != fork.SwitchLsn;
+        return false;
+    }
+
+    /// <summary>
+    /// A promotion that failed is not tried again here: with a clean stop in between nothing would remember the failure, and the node would go round
+    /// for ever. A standby loses nothing when it is killed, and what may have begun to write must be.
+    /// </summary>
+    private static Decision GiveUpPromotion(NodeView view)
+    {
+        string reason = $"the promotion failed: {view.LastAction!.Reason}";
+        return Decision.Do(NodeRule.LeaderPromotionFailed, $"{reason}; killing PostgreSQL so that another member can take over",
+            new Fence { GivesUpStart = reason });
+    }
+
+    /// <summary>What comes before the promotion of a standby that has much to apply; null when nothing does, or nothing more.</summary>
+    private static Decision? ApplyFirst(NodeView view, StandbyServer standby)
+    {
+        if (!standby.AppliesLate && CatchUpRules.IsNear(view, standby)) return null;
+        // Nothing else points a standby anywhere between its election and its promotion.
+        ActionResult? ended = view.LastAction is { Kind: ActionKind.Follow } last && last.Context == ActionContexts.ContextOf(view.State) ? last : null;
+        if (ended is null && standby.AppliesLate)
+        {
+            return Decision.Do(NodeRule.LeaderEndDelay, "turning off recovery_min_apply_delay to replay the delayed WAL before the promotion",
+                new RunAction(new FollowAction(standby.Upstream) { EndsDelay = true }));
+        }
+        // An agent that was started again does not know of a delay that it ended, only what is left to apply. Where another node can take over it does when the
+        // promotion takes too long, which is sooner.
+        if (ended is null ? SwitchoverRules.IsFailoverPossible(view.State, view.Self, default) : !ended.Succeeded) return null;
+        bool hasLittle = standby.EndOfWal.IsValid && Lsn.Lag(standby.ReplayLsn, standby.EndOfWal) <= CatchUpRules.LittleWalBytes;
+        return hasLittle || standby.Refused is not null || view.NowMs - Math.Max(view.ReplayedAtMs, ended?.EndedMs ?? 0) > StandstillMs
+            ? null
+            : Decision.Wait(NodeRule.LeaderApplyFirst, "this member won the leader election and will be promoted when it has replayed most of its remaining WAL");
+    }
+
+    /// <summary>Names that make commits wait cannot be checked without SQL, so the promotion takes them along and PostgreSQL is started with them.</summary>
+    private static Decision PromoteWithoutSql(NodeView view, LeaderLease lease, LocalWalEnd end)
+    {
+        Decision? first = SyncDecisions.PrepareSynchronous(view, lease);
+        if (first is not null && first.Rule != NodeRule.LeaderSyncNames) return first;
+        return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it does not accept connections yet",
+            new RunAction(new PromoteAction(lease.Epoch) { From = end.Timeline, BlocksCommits = first is not null }));
+    }
+}

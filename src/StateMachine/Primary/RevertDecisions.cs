@@ -1,0 +1,65 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Primary;
+
+/// <summary>Decides what a member does when its data went back in time.</summary>
+internal static class RevertDecisions
+{
+    /// <summary>How long a new agent waits for the standbys' positions before it restarts a crashed primary in place.</summary>
+    private const long StandbyReportsMs = 5_000;
+
+    internal static Decision? WhenReverted(NodeView view)
+    {
+        if (view.MissingWal is not { } missing || view.Data is not PresentData data) return null;
+        // In pause the operator may still be copying files, and the primary is the operator's business.
+        if (view.State.Settings.Pause && (view.Server is ServerStopped || view.State.Leader == view.Self)) return null;
+        string reason = RevertRules.Describe(view, missing);
+        if (view.State.Lease is { } lease && lease.Holder == view.Self)
+        {
+            if (lease.Epoch.Generation != view.State.Generation) return null;
+            // A clean stop would write a checkpoint, and the standbys could receive it.
+            return view.Server is ServerStopped
+                ? LeaseDecisions.Release(view, lease, VacancyReason.DataReverted, reason)
+                : Decision.Do(NodeRule.RevertedFence, $"{reason}; killing PostgreSQL so that a member with complete data can be elected", new Fence());
+        }
+        // The synchronous set names incarnations. With a new one the member has to prove again that it has every acknowledged commit. It must get the new
+        // one before it streams: once it has passed its mark, nothing shows that it lacks the commits after its last report.
+        bool isKnownIncarnation = view.State.Members.GetValueOrDefault(view.Self)?.HighWater?.Incarnation == data.Incarnation
+            || view.State.Sync.Covers(view.Self, data.Incarnation);
+        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.ShutdownRequested || view.Request == NodeRequest.Reinitialize) return null;
+        return RetryRules.TooSoon(view, ActionKind.RenewIncarnation)
+            ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording the revert in the data directory failed: {RetryRules.WhyLater(view, ActionKind.RenewIncarnation)}")
+            : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; the member's earlier WAL positions no longer count in leader elections",
+                new RunAction(new RenewIncarnationAction()));
+    }
+
+    /// <summary>
+    /// A primary's data may have been reverted while its agent was down, to a snapshot that is newer than the last reports in the log. The standbys still
+    /// have the missing WAL, so a new agent waits briefly for their positions.
+    /// </summary>
+    internal static Decision? AwaitStandbyReports(NodeView view) =>
+        view.UnheardStandbys is { } unheard && view.NowMs - unheard.SinceMs < StandbyReportsMs
+            ? Decision.Wait(NodeRule.LeaderAwaitStandbys,
+                $"waiting up to {StandbyReportsMs / 1000} s for the WAL position of {unheard.First} before the primary is restarted in place")
+            : null;
+
+    /// <summary>What the status says about a member that lacks WAL, whatever it is doing meanwhile.</summary>
+    internal static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
+    {
+        { Leader: { } leader } when leader != view.Self && view.Server is StandbyServer { IsStreaming: false } =>
+            $"; the member is not streaming yet. If the PostgreSQL log shows that a WAL segment or history file is missing, the copy is too old: {RepairDecisions.HowToReclone(view)}",
+        { Leader: { } leader } when leader != view.Self => "; the member catches up automatically and cannot be elected until then",
+        { Leader: not null, Settings.Pause: true } => "; the member releases the lease when the cluster is resumed",
+        { Leader: not null } => "; the member releases the lease",
+        _ => "; the member is not elected automatically. If no other member is elected, run patroni-raft explain for the next step",
+    };
+}

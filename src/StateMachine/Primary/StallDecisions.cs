@@ -1,0 +1,70 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Primary;
+
+/// <summary>Restarts or fences a primary that runs but does not serve clients.</summary>
+internal static class StallDecisions
+{
+    /// <summary>A process that hangs in the kernel can survive the fence. The lease then has to expire.</summary>
+    internal static bool IsFencedForStall(NodeView view) => view.Stall.Cause != StallCause.CrashLoop && StallRules.FailsOver(view);
+
+    internal static Decision? WhenStalled(NodeView view)
+    {
+        if (view.State.Leadership is not Led led || !StallRules.IsEstablished(view)) return null;
+        string reason = StallRules.Describe(view);
+        // The data and the host are sound, so the shutdown is completed and PostgreSQL is restarted in place.
+        if (view.Stall.Cause == StallCause.ShuttingDown && !StallRules.FailsOver(view))
+        {
+            return view.Server is ServerStopped || StallRules.WhyNothingIsDone(view) is not null
+                ? null
+                : Decision.Do(NodeRule.StallShutdown, $"{reason}; terminating the remaining sessions and restarting PostgreSQL", new RequestFastShutdown());
+        }
+        if (StallRules.IsOnlyCopyHung(view) && view.Server is not ServerStopped)
+            return Decision.Do(NodeRule.StallRestart, $"{reason}; killing and restarting PostgreSQL, because no standby can be elected", new Fence());
+        if (!StallRules.FailsOver(view)) return null;
+        if (view.Server is ServerStopped) return LeaseDecisions.Release(view, led.Lease, VacancyReason.Stalled, reason);
+        // A clean stop sends the last WAL to the standbys, but it would hang with any other cause.
+        return view is { Stall.Cause: StallCause.CrashLoop, Server: PrimaryServer }
+            ? Decision.Do(NodeRule.StallStop, $"{reason}; stopping PostgreSQL so that a standby can take over", new RunAction(new StopAction(false)))
+            : Decision.Do(NodeRule.StallFence, $"{reason}; killing PostgreSQL so that a standby can take over", new Fence());
+    }
+
+    /// <summary>Whether the primary was fenced for an operator's failover, or crashed before it. A clean stop that failed is another matter.</summary>
+    internal static bool IsDownForFailover(NodeView view, HandoverRequest request) =>
+        request.Kind == HandoverKind.Failover && !RetryRules.FailedHere(view, ActionKind.Stop);
+
+    /// <summary>An operator's failover does not wait for the end of crash recovery.</summary>
+    internal static Decision? FailOverFromStart(NodeView view) =>
+        view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
+        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
+            ? view.RunningAction is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
+            : null;
+
+    /// <summary>
+    /// An operator's failover must work when a clean stop cannot: the primary hangs, or its last WAL cannot reach the candidate. A candidate that follows the
+    /// archive never receives the shutdown checkpoint, so it is accepted only while it has all WAL.
+    /// </summary>
+    internal static Decision? FenceForFailover(NodeView view, Led led, HandoverRequest request)
+    {
+        if (request.Kind != HandoverKind.Failover
+            || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
+        MemberReport report = view.State.Members[candidate].Report;
+        string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
+            : view.Server is ServerUnresponsive ? HungServer.HungReason
+            : view.Server is ServerStarting ? "PostgreSQL does not accept connections"
+            : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
+            : report.ReplicationState == NodeReport.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
+                ? $"{candidate} has all WAL from the archive"
+            : null;
+        return why is null ? null : Decision.Do(NodeRule.FailoverFence, $"failing over to {candidate}: {why}, so the primary is killed", new Fence());
+    }
+}

@@ -1,0 +1,88 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Poolers;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Primary;
+
+/// <summary>Carries out a switchover or manual failover request on the leader.</summary>
+internal static class SwitchoverDecisions
+{
+    /// <summary>A stopped primary has sent all its WAL, so only the candidate's report is missing. Clients wait meanwhile.</summary>
+    private const long LastReportMs = 2_000;
+
+    /// <summary>
+    /// Whether a primary that was killed during its shutdown still hands over. It does so for <c>primary_stop_timeout</c> and for an operator's
+    /// failover, if the candidate is synchronous or, in asynchronous mode, has all recorded WAL. Otherwise the primary is started again.
+    /// </summary>
+    internal static bool WasKilledInItsStop(NodeView view, NodeName candidate)
+    {
+        ClusterState state = view.State;
+        if (!RetryRules.FailedHere(view, ActionKind.Stop) || !state.Members.TryGetValue(candidate, out Member? member)) return false;
+        bool isFailover = state.Handover?.Kind == HandoverKind.Failover;
+        return state.Settings.SynchronousMode == SynchronousMode.Off
+            ? isFailover && state.Lease is { KnownLsn.IsValid: true } lease && member.Report.ReachedLsn >= lease.KnownLsn
+            : (isFailover || state.Settings.PrimaryStopTimeoutMs > 0) && state.Sync.Leader == view.Self
+                && state.Sync.Contains(candidate, member.Report.Incarnation);
+    }
+
+    // The segment that is just complete always waits for a moment.
+    private static string ArchiveBacklog(NodeView view) => view.ArchiveWaiting > 1
+        ? $"; {view.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives any remaining files before it rejoins as a replica"
+        : "";
+
+    internal static Decision? SwitchAway(NodeView view, Led led)
+    {
+        if (view.State.Handover is not { } request || !request.IsDue(view.UnixNowMs)) return null;
+        if (request.ScheduledAtUnixMs is { } at)
+        {
+            if (view.State.Settings.Pause) return null;
+            if (Schedules.IsStale(at, view.UnixNowMs, view.State.Settings))
+                return Decision.Do(NodeRule.SwitchoverStale, $"cancelling the scheduled switchover, because it could not run at {request.ScheduledAtText}",
+                    new Propose(new ClearHandover(request.RequestIndex, $"the switchover could not run at its scheduled time {request.ScheduledAtText}")));
+        }
+        if (request.Leader is { } named && named != view.Self)
+            return Decision.Do(NodeRule.SwitchoverOtherLeader, $"cancelling the switchover: the request names {named} as the leader, but this member is the leader",
+                new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: the leader is {view.Self}, not {named}")));
+        if (StallDecisions.FenceForFailover(view, led, request) is { } fence) return fence;
+        SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
+        return choice.Candidate is { } candidate
+            ? PoolerDecisions.HoldClients(view, request, candidate)
+                ?? Decision.Do(NodeRule.SwitchoverStop, $"switching over to {candidate}: stopping PostgreSQL{ArchiveBacklog(view)}",
+                    new RunAction(new StopAction(true) { IsPrepared = PoolerDecisions.HoldsClients(view, request) }))
+            : AwaitCandidate(view, led, request)
+                ?? Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
+    }
+
+    /// <summary>The next value of <see cref="NodeView.CandidateLag"/>.</summary>
+    internal static (long RequestIndex, long SinceMs)? ObserveCandidateLag((long RequestIndex, long SinceMs)? before, NodeView world) =>
+        world.State is { Leadership: Led led, Handover: { } request } && led.Lease.Holder == world.Self && request.IsDue(world.UnixNowMs)
+        && LaggingCandidate(world, led, request, primaryRuns: true) is not null
+            ? before?.RequestIndex == request.RequestIndex ? before : (request.RequestIndex, world.NowMs)
+            : null;
+
+    private static NodeName? LaggingCandidate(NodeView view, Led led, HandoverRequest request, bool primaryRuns) =>
+        SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, primaryRuns).Candidate is null
+            ? SwitchoverRules.Choose(SwitchoverRules.WithoutLag(view.State), view.Self, request, led.Promotion.Timeline, primaryRuns).Candidate
+            : null;
+
+    private static Decision? AwaitCandidate(NodeView view, Led led, HandoverRequest request) =>
+        view.NowMs - (view.CandidateLag?.SinceMs ?? view.NowMs) < SwitchoverRules.CandidateWaitMs
+        && LaggingCandidate(view, led, request, primaryRuns: true) is { } candidate
+            ? Decision.Wait(NodeRule.SwitchoverCatchUp,
+                $"waiting up to {SwitchoverRules.CandidateWaitMs / 1000} s for {candidate} to catch up before the switchover")
+            : null;
+
+    internal static Decision? AwaitLastReport(NodeView view, Led led, HandoverRequest request) =>
+        view.LastAction is { Kind: ActionKind.Stop, Succeeded: true } stop && view.NowMs - stop.EndedMs < LastReportMs
+        && LaggingCandidate(view, led, request, primaryRuns: false) is { } candidate
+            ? Decision.Wait(NodeRule.SwitchoverCatchUp, $"PostgreSQL is stopped; waiting for {candidate} to report the last WAL")
+            : null;
+}

@@ -1,0 +1,80 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Replicas;
+
+/// <summary>Handles a standby whose recovery cannot continue, or that does not accept SQL connections yet.</summary>
+public static class RecoveryDecisions
+{
+    /// <summary>A standby that has not streamed for this long without its <c>restore_command</c> gets the command back.</summary>
+    private const long WithoutArchiveMs = 60_000;
+
+    private const string RestoreHangsReason = "restore_command hangs, so recovery cannot continue; check the WAL archive";
+
+    internal static string WhyReplayWaits(StandbyServer standby) => $"WAL replay is paused because settings are lower than on the primary ({standby.LowLimits})";
+
+    /// <summary>
+    /// Whether a standby that receives nothing applies late all the same: in a cluster of one member, which people have for the sake of the delay. Where there
+    /// are more an election has to know the end of everybody's WAL, and only the leader had a delay.
+    /// </summary>
+    public static bool AppliesLate(ClusterState state) =>
+        state is { IsStandbyCluster: true, Settings.Remote.ApplyDelay: not null } && state.Peers.Values.Count(static peer => peer.Kind == PeerKind.Data) == 1;
+
+    internal static bool RestoreHangs(NodeView view) => view.Server.Recovery.RestoreHangs(view.State.Settings);
+
+    /// <summary>
+    /// The startup process handles neither a promotion nor streaming while it waits for the command, and it exits if the command is killed. Only a restart
+    /// ends the wait. Files that were restored earlier are in <c>pg_wal</c>, so the restart loses no WAL.
+    /// </summary>
+    internal static Decision? BypassArchive(NodeView view, NodeName? upstream) =>
+        RestoreHangs(view) && view.Server.Recovery.WithoutArchiveSinceMs is null && !RetryRules.TooSoon(view, ActionKind.Restart)
+            ? Decision.Do(NodeRule.RecoveryBypassArchive, $"{RestoreHangsReason}; restarting PostgreSQL without restore_command",
+                new RunAction(new RestartAction(null, upstream) { WithoutArchive = true }))
+            : null;
+
+    /// <summary>A follower whose <c>restore_command</c> hangs streams instead, if its upstream can supply the WAL.</summary>
+    internal static Decision? WhenRestoreHangs(NodeView view, NodeName? upstream)
+    {
+        if (!RestoreHangs(view)) return null;
+        bool canStream = upstream is not null && !view.State.Settings.Pause && view.Server is not StandbyServer { MissingSegment.Length: > 0 };
+        return (canStream ? BypassArchive(view, upstream) : null) ?? Decision.Wait(NodeRule.RecoveryRestoreHangs, RestoreHangsReason);
+    }
+
+    internal static bool IsLongWithoutArchive(NodeView view) => view.NowMs - view.Server.Recovery.WithoutArchiveSinceMs >= WithoutArchiveMs;
+
+    /// <summary>
+    /// The end of WAL of a standby that is not open for SQL. It counts only if this agent started or configured the standby without an upstream: then nothing
+    /// that a primary could acknowledge arrives after the files were read.
+    /// </summary>
+    internal static LocalWalEnd? EndWithoutSql(NodeView view) =>
+        view is { IsDetached: true, Server: ServerStarting { IsStopping: false, Recovery.End: { } end } } ? end : null;
+
+    /// <summary>PostgreSQL reads <c>recovery_target_timeline</c> only when it starts, and every start selects it from the recorded timeline.</summary>
+    internal static Decision? RestartForTimeline(NodeView view, Promotion latest, StandbyServer standby)
+    {
+        if (RetryRules.TooSoon(view, ActionKind.Stop)) return null;
+        if (standby.Recovery.FixedTimeline is { IsKnown: true } former && former != latest.Timeline)
+            return Stop($"recovery_target_timeline is fixed at {former}");
+        return standby is { IsStreaming: true, Recovery.HasStrayHistory: true } && standby.Timeline == TimelineRules.Recorded(view.State)
+            && !view.State.Settings.Pause
+                ? SyncDecisions.LeaveSetFirst(view, Stop("pg_wal has the history file of a timeline that the cluster did not record"))
+                : null;
+
+        Decision Stop(string reason) => Decision.Do(NodeRule.FollowRecordedTimeline, $"{reason}; restarting PostgreSQL to follow timeline {latest.Timeline}",
+            new RunAction(new StopAction(false)));
+    }
+
+    /// <summary>The timelines of a standby cluster are made elsewhere, so a member that was fixed to one timeline must be restarted.</summary>
+    internal static Decision? RestartForRemoteTimelines(NodeView view) =>
+        view.Server.Recovery.FixedTimeline is { IsKnown: true } only && !RetryRules.TooSoon(view, ActionKind.Stop)
+            ? Decision.Do(NodeRule.FollowRecordedTimeline, $"recovery_target_timeline is fixed at {only}; restarting PostgreSQL to follow the remote primary's timelines",
+                new RunAction(new StopAction(false)))
+            : null;
+}

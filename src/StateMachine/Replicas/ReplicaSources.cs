@@ -1,0 +1,75 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Replicas;
+
+/// <summary>Chooses the member from which a replica streams or is cloned.</summary>
+public static class ReplicaSources
+{
+    /// <summary>
+    /// The leader, or one of the replicas that offer themselves by <c>clonefrom</c>. Which one, the clock draws: no single one carries all copies, and one
+    /// that cannot is not asked for ever. Those of the node's own site come first.
+    /// </summary>
+    internal static NodeName CloneSource(NodeView view, NodeName leader)
+    {
+        if (view.CloneFromLeader) return leader;
+        string? site = MemberTags.Of(view.Report).Site;
+        bool IsNear(Member member) => site is null || MemberTags.Of(member.Report).Site == site;
+        ImmutableArray<Member> sources =
+        [
+            .. view.State.Members.Values.Where(
+                member => member.Name != leader && member.Name != view.Self && WalSources.ServesWal(member) && MemberTags.Of(member.Report).CloneFrom),
+        ];
+        ImmutableArray<NodeName> offering = [.. sources.Where(IsNear).Select(static member => member.Name)];
+        // A leader near by before a replica far away.
+        if (offering.IsEmpty && !(view.State.Members.TryGetValue(leader, out Member? primary) && IsNear(primary)))
+            offering = [.. sources.Select(static member => member.Name)];
+        return offering.IsEmpty ? leader : offering[(int)((uint)StableHash.Of($"{view.Self} {view.NowMs}") % (uint)offering.Length)];
+    }
+
+    /// <summary>From whom <c>replicatefrom</c> wants it, as long as that member can serve it; null with <c>nostream</c>.</summary>
+    internal static NodeName? Upstream(NodeView view, NodeName leader) =>
+        view.Traits.NoStream ? null : WalSources.Of(view.State, view.Self, view.Traits.ReplicateFrom, leader);
+
+    /// <summary>The circle in which the members' <c>replicatefrom</c> leads back to this node, or null; see <see cref="WalSources.CircleOf"/>.</summary>
+    public static string? CircleOf(NodeView view) => WalSources.CircleOf(view.State, view.Self, view.Traits.ReplicateFrom);
+
+    internal static CloneAction Clone(NodeView view, Led led, NodeName source) =>
+        new(source) { Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder, BaseBackupOnly = view.CloneFromLeader };
+
+    /// <summary>
+    /// A method with <c>keep_data</c> wants what is there, to copy only what differs: the data are not removed before. Null where they are.
+    /// </summary>
+    internal static CloneAction? CloneOverData(NodeView view, DataPermit permit) =>
+        view is
+        {
+            Traits.ClonesOverData: true, CloneFromLeader: false, Server: ServerStopped, State.Leadership: Led led,
+            Data: PresentData or UnfinishedData { Work: UnfinishedWork.Clone }
+        }
+            ? Clone(view, led, CloneSource(view, led.Lease.Holder)) with { OverData = permit }
+            : null;
+
+    /// <summary>
+    /// An election found nobody, and this node has nothing to stand with: a method with <c>no_leader</c> restores it from a backup. What the restored data
+    /// lack is judged like any other lag, so a node that comes back with more is not overruled by an old backup.
+    /// </summary>
+    internal static Decision? RestoreWithoutLeader(NodeView view, Vacancy vacancy)
+    {
+        if (!view.Traits.RestoresWithoutLeader || view.State.Settings.Pause || view.Server is not ServerStopped) return null;
+        if (view.Data is not (NoData or UnfinishedData { Work: UnfinishedWork.Clone })) return null;
+        if (vacancy.LastFruitlessIndex == 0 || !vacancy.Declines.ContainsKey(view.Self)) return null;
+        return RetryRules.TooSoonHere(view, ActionKind.Clone)
+            ? Decision.Wait(NodeRule.ElectionRestoreFailed, $"restoring from a backup failed: {RetryRules.WhyLater(view, ActionKind.Clone)}")
+            : Decision.Do(NodeRule.ElectionRestore, "restoring this member from a backup, because it has no data and no other member can become leader",
+                new RunAction(new RestoreAction { OverData = view.Data is NoData ? null : DataPermits.PermitFor(view, DataDefect.OwnLeftovers, "a clone was interrupted") }));
+    }
+}

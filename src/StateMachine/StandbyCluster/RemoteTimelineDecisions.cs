@@ -1,0 +1,67 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.StandbyCluster;
+
+/// <summary>Keeps a standby leader from following a remote timeline whose number was also used by this cluster.</summary>
+internal static class RemoteTimelineDecisions
+{
+    /// <summary>Why the standby leader does not follow the other site yet, or null.</summary>
+    /// <param name="view">Its view.</param>
+    /// <param name="timeline">The newest timeline of which it has WAL.</param>
+    internal static Decision? AwaitNewTimeline(NodeView view, TimelineId timeline)
+    {
+        ClusterState state = view.State;
+        if (DemotionToken.Of(state) is not { } end || timeline != end.Timeline || state.Settings.Remote is not { Host.Length: > 0 }
+            || !IsMaybeMadeTwice(state, timeline)) return null;
+        RemoteSight? remote = view.Remote is { } seen && seen.Epoch == state.Lease!.Epoch ? seen : null;
+        Lsn there = remote?.EndOf(timeline) ?? default;
+        bool isOther = end.IsExceededBy(timeline, there);
+        if (remote is not null && !isOther && (remote.Timeline > timeline || remote.SystemIdentifier != end.SystemIdentifier)) return null;
+        Decision decision = isOther
+            ? Decision.Wait(NodeRule.StandbyDiverged,
+                $"the remote cluster has WAL of timeline {timeline} up to {there}, but this cluster's commits end at {end.ShutdownLsn}: the remote cluster followed a promotion "
+                    + "that this cluster lost. Rebuild the remote cluster from this cluster")
+            : Decision.Wait(NodeRule.StandbyNotStreaming,
+                $"not streaming until the remote cluster is promoted to a newer timeline, because this cluster may have created timeline {timeline} twice");
+        return remote is not null && view.NowMs - remote.SeenMs < StandbyClusterDecisions.RemoteLookMs
+            ? decision
+            : decision with { Effects = [new LookAtRemote()] };
+    }
+
+    /// <summary>Whether somebody else was elected before the one whose promotion to a timeline is recorded, and may have been promoted to it, too.</summary>
+    private static bool IsMaybeMadeTwice(ClusterState state, TimelineId timeline)
+    {
+        Epoch before = Epoch.None;
+        foreach (Promotion promotion in state.Lineage)
+        {
+            if (promotion.Timeline == timeline) return WalOrigin.UnpromotedSince(state, before, promotion.Epoch) is not null;
+            before = promotion.Epoch;
+        }
+        return false;
+    }
+
+    /// <summary>Whether the other site has such a timeline, as the present standby leader found out.</summary>
+    internal static bool HasTwin(NodeView view) => view.Remote is { IsTwin: true } seen && seen.Epoch == view.State.Lease!.Epoch;
+
+    /// <summary>Takes nothing more from the other site where its timeline is not the one here; null when it is, or nobody can tell.</summary>
+    internal static Decision? LeaveTwin(NodeView view, StandbyServer standby)
+    {
+        if (!HasTwin(view)) return null;
+        // What was acknowledged here before the demotion is the right one.
+        string advice = DemotionToken.Of(view.State) is { } end && end.Timeline == standby.Timeline
+            ? "rebuild the remote cluster from this cluster"
+            : "rebuild this standby cluster";
+        string reason = $"not streaming: timeline {standby.Timeline} comes from different promotions in this cluster and in the remote cluster, and "
+            + $"pg_rewind cannot detect the divergence; {advice}";
+        if (standby.Upstream is not null && !RetryRules.TooSoon(view, ActionKind.Follow)) return CommonDecisions.Detach(NodeRule.StandbyDiverged, reason);
+        Decision decision = Decision.Wait(NodeRule.StandbyDiverged, reason);
+        return view.NowMs - view.Remote!.SeenMs < StandbyClusterDecisions.RemoteLookMs ? decision : decision with { Effects = [new LookAtRemote()] };
+    }
+}

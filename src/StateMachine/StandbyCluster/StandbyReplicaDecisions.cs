@@ -1,0 +1,81 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.StandbyCluster;
+
+/// <summary>Keeps a replica of a standby cluster following the standby leader.</summary>
+internal static class StandbyReplicaDecisions
+{
+    internal static Decision FollowStandbyLeader(NodeView view)
+    {
+        LeaderLease lease = view.State.Lease!;
+        if (view.Data is UnusableData unusable) return Decision.Wait(NodeRule.DataUnusable, unusable.Reason);
+        if (lease.Epoch.Generation != view.State.Generation) return ReplicaDecisions.FollowFormerGeneration(view, lease);
+        if (view.State.Leadership is not Led led) return Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to become the standby leader");
+        switch (view.Data)
+        {
+            case UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: { } why }:
+                return Decision.Wait(NodeRule.StandbyDiverged, $"{why}: reinitialize this member");
+            case UnfinishedData { Work: UnfinishedWork.Rewind }:
+                return StandbyClusterDecisions.RewindToRemote(view, "an interrupted pg_rewind left the data directory unusable");
+            case UnfinishedData or NoData:
+                return ReplicaDecisions.CloneInto(view, led);
+        }
+        if (view.State.Settings.Pause && view.Server is ServerStopped && !ReplicaDecisions.StoppedByAgent(view))
+            return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
+        if (WalOrigin.IsOutsideLineage(view))
+            return Decision.Wait(NodeRule.StandbyUnrecorded,
+                "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence: reinitialize this member");
+        if (view.BadRecord is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
+        return view.Server switch
+        {
+            ServerStopped => StartInStandbyCluster(view, led, (PresentData)view.Data),
+            StandbyServer standby => KeepInStandbyCluster(view, led, standby),
+            ServerRefusing refusing => ReplicaDecisions.FollowUnasked(view, led, refusing),
+            ServerStarting starting
+                when (starting.Recovery.IsIdle || view.NowMs - starting.SinceMs >= ReplicaDecisions.LongStartMs)
+                    && view.FollowMark?.IsFor(led.Promotion) != true
+                    && !view.State.Settings.Pause && !RetryRules.TooSoon(view, ActionKind.Stop) =>
+                Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
+                    new RunAction(new StopAction(false))),
+            ServerUnresponsive when HungServer.IsHung(view) => Decision.Wait(NodeRule.FollowUnresponsive, HungServer.Hung(view, "restart this member")),
+            _ => ReplicaDecisions.AwaitStart(view),
+        };
+    }
+
+    private static Decision StartInStandbyCluster(NodeView view, Led led, PresentData data)
+    {
+        string? why = data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false }
+            ? "this member is a former primary that crashed, and may have WAL that the remote primary lacks"
+            : StandbyClusterDecisions.WhyLeftBehind(view.State, data.Timeline, data.ControlLsn, mayEndThere: data.IsStandby);
+        if (why is not null && !ReplicaDecisions.FoundNothingToRewind(view)) return StandbyClusterDecisions.RewindToRemote(view, why);
+        if (RetryRules.TooSoonHere(view, ActionKind.StartStandby))
+            return Decision.Wait(NodeRule.FollowStartFailed, $"PostgreSQL does not start: {RetryRules.WhyLater(view, ActionKind.StartStandby)}");
+        NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
+        return Decision.Do(NodeRule.FollowStart, $"starting as a replica of {upstream?.Value ?? "the archive"}",
+            new RunAction(new StartStandbyAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
+    }
+
+    private static Decision KeepInStandbyCluster(NodeView view, Led led, StandbyServer standby)
+    {
+        if (StandbyClusterDecisions.WhyLeftBehind(view.State, standby.Timeline, standby.ReplayLsn, mayEndThere: true) is { } why)
+            return StandbyClusterDecisions.RewindToRemote(view, why);
+        if ((RecoveryDecisions.RestartForRemoteTimelines(view) ?? ReplicaDecisions.RaiseLimits(view, standby)) is { } restart) return restart;
+        NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
+        bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
+        if (standby.Upstream == upstream && marked) return ReplicaDecisions.Follows(view, led, standby, upstream);
+        return RetryRules.TooSoon(view, ActionKind.Follow)
+            ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {upstream?.Value ?? "the archive"}: {RetryRules.AttemptsOf(view, ActionKind.Follow)!.Reason}")
+            : Decision.Do(standby.Upstream == upstream ? NodeRule.FollowMark : NodeRule.FollowRepoint,
+                upstream is null ? "restoring WAL from the archive" : $"following the standby leader: {upstream}",
+                new RunAction(new FollowAction(upstream) { Mark = FollowMark.Of(led.Promotion, view.State) }));
+    }
+}
