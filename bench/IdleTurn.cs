@@ -4,9 +4,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Bench;
@@ -120,7 +118,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
         State = PostgresState.Running,
         Role = PostgresRole.Replica,
         Timeline = new(1),
-        FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+        FeatureLevel = FeatureLevels.SupportedFeatureLevel,
     };
 
     /// <summary>A replicated state in which the first of three nodes leads.</summary>
@@ -139,7 +137,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
             var claim = Do(new ClaimInitialization(Self, 0, false, Names.Length, 30_000));
             Do(new CompleteInitialization(claim, Self, SystemIdentifier, true, "{}"));
             Array.ForEach(Names, name => Do(new TouchMember(name, Report(name))));
-            Do(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+            Do(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
             Do(new RenewLeader(State.Lease!.Epoch, Self, 10_000, false, new(1_000), []));
             Do(new ReportPromoted(State.Lease.Epoch, Self, new(1), default, default));
         }

@@ -5,9 +5,10 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Ui;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api;
 
@@ -103,7 +104,7 @@ internal sealed class ApiContext(INode node, ApiOptions options)
 
         static bool IsRaiseDue(ClusterState state) =>
             state.FeatureLevel == 1 && (state.SystemIdentifier != 0 || state.Leadership is Initializing)
-            && ClusterStateMachine.FirstConfigurationLevel(state) >= ClusterStateMachine.SupportedFeatureLevel;
+            && ClusterChecks.FirstConfigurationLevel(state) >= FeatureLevels.SupportedFeatureLevel;
     }
 
     /// <summary>Proposes what a request leads to, with who made it, and waits until the outcome is applied on this node.</summary>

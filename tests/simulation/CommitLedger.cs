@@ -1,5 +1,5 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;
 
@@ -52,7 +52,7 @@ internal sealed class CommitLedger(World world)
         bool isAlone = released == long.MaxValue;
         if (!isAlone) Confirmed++;
         // Commits of a strict cluster wait from its first synchronous standby on.
-        if (isAlone && wasFull && world.Options.IsStrict && state.FeatureLevel >= ClusterStateMachine.SynchronousLevel)
+        if (isAlone && wasFull && world.Options.IsStrict && state.FeatureLevel >= FeatureLevels.SynchronousLevel)
             throw new InvariantViolation("k", $"{node.Name} acknowledges {wal} alone, and the mode is strict");
         Wal acknowledged = new Wal(wal.Branch, Math.Min(wal.Length, released)).Whole;
         world.Oracle.CheckSilent(node, acknowledged);

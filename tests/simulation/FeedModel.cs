@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Simulation;
@@ -8,11 +8,11 @@ namespace Patroni.Raft.Simulation;
 /// <summary><c>synchronized_standby_slots</c> of one instance: the file, and what its processes have of it.</summary>
 internal sealed class AwaitedModel(World world)
 {
-    private ImmutableSortedSet<string> file = FeedStandbys.None;
+    private ImmutableSortedSet<string> file = SlotNames.None;
 
-    public ImmutableSortedSet<string> InForce { get; private set; } = FeedStandbys.None;
+    public ImmutableSortedSet<string> InForce { get; private set; } = SlotNames.None;
 
-    public void Write(ImmutableSortedSet<string> slots) => file = world.Breaks(Mutation.FeedsNotHeldUp) ? FeedStandbys.None : slots;
+    public void Write(ImmutableSortedSet<string> slots) => file = world.Breaks(Mutation.FeedsNotHeldUp) ? SlotNames.None : slots;
 
     public void Reload() => InForce = file;
 }

@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Simulation;
 

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;

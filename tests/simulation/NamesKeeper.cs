@@ -1,5 +1,5 @@
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;

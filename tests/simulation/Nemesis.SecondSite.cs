@@ -1,7 +1,6 @@
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;
 

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;

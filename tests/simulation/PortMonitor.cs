@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 
 namespace Patroni.Raft.Simulation;

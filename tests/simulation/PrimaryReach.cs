@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Simulation;

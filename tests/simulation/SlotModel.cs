@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -40,7 +38,7 @@ internal sealed class SlotOracle(World world)
             HasPostgres: true, IsWatched: true, IsConnected: true, Log.IsCurrent: true, LastDecision.IsSteady: true,
             Pg: { IsHung: false, State: Processes.Primary or Processes.Standby }
         }
-        && node.State is { Leadership: Led { Lease.Holder: var leader }, Settings.Pause: false, FeatureLevel: >= ClusterStateMachine.SlotsLevel }
+        && node.State is { Leadership: Led { Lease.Holder: var leader }, Settings.Pause: false, FeatureLevel: >= FeatureLevels.SlotsLevel }
         && leader == world.Log.State.Leader && (leader == node.Name) == (node.Pg.State == Processes.Primary);
 
     private void CheckKept(SimNode node, Dictionary<Complaint, long> lasting)
@@ -68,7 +66,7 @@ internal sealed class SlotOracle(World world)
     private void CheckAbsent(SimNode leader, Dictionary<Complaint, long> lasting)
     {
         ClusterState state = world.Log.State;
-        if (state.FeatureLevel < ClusterStateMachine.SlotsLevel) return;
+        if (state.FeatureLevel < FeatureLevels.SlotsLevel) return;
         foreach (Member member in state.Members.Values)
         {
             if (member is { Presence: MemberPresence.Silent, IsSlotReleased: false })

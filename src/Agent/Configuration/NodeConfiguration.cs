@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Addresses;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Configuration;

@@ -6,9 +6,9 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Stalls;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
 
@@ -29,7 +29,7 @@ public sealed partial class ActionExecutor
         if (await RunPrePromoteAsync(limit, context, cancellation) is { } failure)
             return new($"pre_promote failed: {failure}");
         // Consumers that come at once get nothing that only this node has.
-        if (instance.Settings.GuardsFeeds && context.Status is not { MajorVersion: < FeedSlots.CopyingMajor })
+        if (instance.Settings.GuardsFeeds && context.Status is not { MajorVersion: < FeedCopies.CopyingMajor })
         {
             WriteAwaited(context.FeedStandbys);
             instance.Controller.Reload();

@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -118,7 +119,7 @@ public sealed partial class ActionExecutor
             ? await instance.Commands.ReadConsumersAsync(null, FeedPatience, cancellation)
             : [];
         Task<StopResult> stop = instance.Controller.StopAsync(StopMode.Fast, patience, cancellation);
-        bool guards = instance.Settings.GuardsFeeds && context.Status is { InRecovery: false, MajorVersion: >= FeedSlots.CopyingMajor };
+        bool guards = instance.Settings.GuardsFeeds && context.Status is { InRecovery: false, MajorVersion: >= FeedCopies.CopyingMajor };
         Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, consumers, guards) : Task.CompletedTask;
         if (everyConsumer.Count > 0) release = Task.WhenAll(release, EndLateConsumersAsync(stop, everyConsumer, context));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
@@ -151,7 +152,7 @@ public sealed partial class ActionExecutor
         if (instance.Controller.EndProcesses(consumers) is > 0 and var ended) LogSentAway(ended);
         while (guards && await Task.WhenAny(stop, Task.Delay(FeedPatience, CancellationToken.None)) != stop)
         {
-            WriteAwaited(StateMachine.Slots.FeedStandbys.None);
+            WriteAwaited(SlotNames.None);
             instance.Controller.ReloadWhileStopping();
         }
     }

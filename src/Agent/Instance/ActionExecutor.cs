@@ -25,7 +25,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed record ActionContext(ClusterState State, InstanceStatus? Status, TimelineId Timeline, Incarnation Incarnation)
 {
     /// <summary>The standbys for which change feeds wait once this node writes.</summary>
-    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.Slots.FeedStandbys.None;
+    public ImmutableSortedSet<string> FeedStandbys { get; init; } = SlotNames.None;
 }
 
 /// <summary>How an action went: null for success, else one sentence.</summary>

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Agent.Instance;
 

@@ -1,7 +1,6 @@
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 

@@ -1,6 +1,8 @@
 using System.Net;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -1,6 +1,6 @@
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

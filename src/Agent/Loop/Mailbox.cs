@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Agent.Loop;
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;

@@ -7,13 +7,12 @@ using Patroni.Raft.Agent.Watchdogs;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Guard.Client;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -106,7 +105,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public void TellSlot(string name, SlotFate? fate)
     {
         ClusterState state = voter.Cluster.Current.State;
-        if (fate is not { } known || state.FeatureLevel < ClusterStateMachine.SlotsLevel) return;
+        if (fate is not { } known || state.FeatureLevel < FeatureLevels.SlotsLevel) return;
         var report = new Proposal(voter.Proposer.NextId(), new ReportSlot(voter.Self, name, known), false);
         voter.Proposer.Post(report, TimeSpan.FromMilliseconds(state.Settings.TtlMs), voter.Mailbox.Wake);
     }

@@ -4,7 +4,7 @@ using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Poolers;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Poolers;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Poolers;
@@ -56,7 +56,7 @@ internal sealed class RouteWatch(ReplicatedCluster cluster)
         for (int answers = 0; answers < AnswersInARow;)
         {
             ClusterState state = cluster.Current.State;
-            if (state.HeldClients?.Index != hold.Index || !ClientRules.IsOver(state)) return;
+            if (state.HeldClients?.Index != hold.Index || !ClientWatch.IsOver(state)) return;
             RouteAnswer answer = await Route.AskAsync(new(host, number), patience, cancellation);
             // A load balancer that has not given up the former primary tries it for a second; asked anew it may know better. A busy machine needs more time.
             if (answer == RouteAnswer.Silent && patience < AnswerLimit) patience *= 1.5;

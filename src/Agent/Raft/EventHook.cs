@@ -3,8 +3,6 @@ using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

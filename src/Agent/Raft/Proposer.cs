@@ -6,7 +6,6 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;

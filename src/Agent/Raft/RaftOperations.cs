@@ -4,7 +4,6 @@ using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -250,8 +249,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         string text = RaftAddress.Format(endpoint);
         Peer? peer = state.Peers.Values.FirstOrDefault(p => p.RaftAddress == text);
         // Programs of earlier levels cannot read it, and do not ask for it.
-        VacancyId? stopped = isStopped && state.FeatureLevel >= ClusterStateMachine.LongMemoryLevel ? state.Vacancy?.Id : null;
-        if (peer is not null && ClusterStateMachine.WhyNotRemoved(state, peer.Name, stopped is not null) is { } kept) return new(false, kept.Why.Sentence);
+        VacancyId? stopped = isStopped && state.FeatureLevel >= FeatureLevels.LongMemoryLevel ? state.Vacancy?.Id : null;
+        if (peer is not null && ClusterChecks.WhyNotRemoved(state, peer.Name, stopped is not null) is { } kept) return new(false, kept.Why.Sentence);
         MembershipChange change = await raft.RemoveMemberAsync(endpoint, cancellation);
         if (!change.Succeeded && change.Status != MembershipChangeStatus.NotMember) return new(false, Explain(change, ""));
         if (peer is not null)

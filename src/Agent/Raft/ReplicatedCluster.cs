@@ -3,7 +3,6 @@ using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -72,7 +71,7 @@ public sealed class ReplicatedCluster : IReplicatedStateMachine, INonVoterRegist
     {
         CommandEnvelope envelope = CommandCodec.Decode(payload.Span);
         ApplyResult result = ClusterStateMachine.Apply(current.State, envelope, index);
-        if (NonVoterRules.IsUrgent(envelope.Command, result)) Interlocked.Increment(ref urgency);
+        if (CommandUrgency.IsUrgent(envelope.Command, result)) Interlocked.Increment(ref urgency);
         Publish(result.State);
         return new(new(envelope.Id.Proposer, envelope.Id.Sequence), CommandCodec.EncodeOutcome(result.Outcome));
     }

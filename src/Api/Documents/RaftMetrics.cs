@@ -1,8 +1,7 @@
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Prometheus;
 
 namespace Patroni.Raft.Api.Documents;

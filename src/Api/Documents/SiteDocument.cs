@@ -3,7 +3,6 @@ using Patroni.Raft.Api.Json;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Documents;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 

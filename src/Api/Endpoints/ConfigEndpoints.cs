@@ -8,6 +8,7 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -110,7 +111,7 @@ internal static class ConfigEndpoints
                 ?? UnsupportedSettings.RefusalDuringUpgrade(after, held, before.FeatureLevel)) is { } unsupported)
             return (after, Brief(unsupported));
 
-        if (after is not null && before is { FeatureLevel: < ClusterStateMachine.StandbyClusterLevel, Settings.IsStandbyCluster: false }
+        if (after is not null && before is { FeatureLevel: < FeatureLevels.StandbyClusterLevel, Settings.IsStandbyCluster: false }
             && DynamicConfiguration.ReadAccepted(after).IsStandbyCluster)
             return (after, "standby_cluster: some agents are too old for this setting. Upgrade every agent first. Nothing was changed.");
 
@@ -144,7 +145,7 @@ internal static class ConfigEndpoints
     /// </summary>
     private static string[] Notes(ClusterState state)
     {
-        string[] now = SettingNotices.OfNow(state) is { } note ? [note] : [];
+        string[] now = StateNotices.OfNow(state) is { } note ? [note] : [];
         return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported)
             .Concat(now).Select(SettingNotices.ForHeader)];
     }

@@ -4,8 +4,6 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Endpoints;

@@ -1,9 +1,9 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Hosting;
 
@@ -27,7 +27,7 @@ internal sealed partial class RequestRecord(Requester by)
     /// <summary>Who asks, for a command that this request leads to; the history tells of the request from then on.</summary>
     public static Requester? Tell(HttpContext context, ClusterState state)
     {
-        if (context.Features.Get<RequestRecord>() is not { } record || state.FeatureLevel < ClusterStateMachine.AuditLevel) return null;
+        if (context.Features.Get<RequestRecord>() is not { } record || state.FeatureLevel < FeatureLevels.AuditLevel) return null;
         record.isTold = true;
         return record.By;
     }
@@ -50,7 +50,7 @@ internal sealed partial class RequestRecord(Requester by)
         context.Features.Set(record);
         await handler(context);
         ClusterState state = api.View.State;
-        if (record.isTold || context.Response.StatusCode is >= 400 and < 500 || state.FeatureLevel < ClusterStateMachine.AuditLevel) return;
+        if (record.isTold || context.Response.StatusCode is >= 400 and < 500 || state.FeatureLevel < FeatureLevels.AuditLevel) return;
         // Without a quorum it takes its time, and neither the end of this answer nor the next request of the connection is to wait for it.
         _ = NoteAsync(api, record.By, $"{context.Request.Method} {context.Request.Path.Value}", context.Response.StatusCode);
     };

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Patroni.Raft.Api.Contracts;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Client;
 

@@ -1,8 +1,6 @@
 using System.Text.Json;
-using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Output;

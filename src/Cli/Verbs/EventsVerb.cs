@@ -4,7 +4,7 @@ using System.Globalization;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

@@ -6,8 +6,8 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Parsing;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.State;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;

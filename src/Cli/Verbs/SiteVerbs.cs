@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Command = System.CommandLine.Command;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 

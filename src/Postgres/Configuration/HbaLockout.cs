@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -68,7 +68,7 @@ public static class HbaLockout
     public static string? WhyNoCopies(PostgresSettings settings, int majorVersion)
     {
         if (majorVersion == 0 || settings.PgHba.IsEmpty || settings.Parameters.ContainsKey("hba_file")) return null;
-        string user = (majorVersion >= FeedSlots.CopyingMajor ? settings.Replication : settings.RewindCredentials).Username;
+        string user = (majorVersion >= FeedCopies.CopyingMajor ? settings.Replication : settings.RewindCredentials).Username;
         HbaRules rules = HbaRules.Parse(settings.PgHba);
         return rules.Problem is null && !rules.MayConnect(user, settings.Database, SpeaksTls(settings) != false)
             ? $"postgresql.pg_hba keeps standbys from copying logical slots: add a host line for user \"{user}\" and "

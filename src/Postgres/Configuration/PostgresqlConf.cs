@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -143,13 +143,13 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
     private string RemoteName => $"{settings.Scope}/{settings.Name}";
 
     /// <summary>Whether consumers of logical slots wait for standbys, so that their names are included.</summary>
-    internal bool GuardsFeeds(int majorVersion) => settings.GuardsFeeds && majorVersion >= FeedSlots.CopyingMajor;
+    internal bool GuardsFeeds(int majorVersion) => settings.GuardsFeeds && majorVersion >= FeedCopies.CopyingMajor;
 
     // With a lower wal_level than logical there is nothing to copy, and the newest versions do not start when they are told to.
     private bool HasCopies =>
         settings.CopiesLogicalSlots && EnforcedParameters.Configured(settings)["wal_level"].Equals("logical", StringComparison.OrdinalIgnoreCase);
 
-    private bool CopiesLogicalSlots(int majorVersion) => HasCopies && majorVersion >= FeedSlots.CopyingMajor;
+    private bool CopiesLogicalSlots(int majorVersion) => HasCopies && majorVersion >= FeedCopies.CopyingMajor;
 
     // As guc-file.l reads quoted values: quotes doubled, backslash escapes; a line break can only be written as an escape.
     internal static string Quote(string value) => $"'{value.Replace("\\", @"\\").Replace("'", "''").Replace("\n", @"\n")}'";

@@ -3,7 +3,9 @@ using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -33,7 +35,7 @@ public static class PrimarySlots
             feeds.Select(static feed => $"({Users.Literal(feed.Name)}, {Users.Literal(feed.Plugin)}, {Users.Literal(feed.Database)})"));
         await using NpgsqlCommand command = new($"""
             SELECT slot_name::text, restart_lsn::text, pg_catalog.pg_read_binary_file('pg_replslot/' || slot_name || '/state'),
-              {(connection.PostgreSqlVersion.Major >= FeedSlots.CopyingMajor ? "synced" : "false")}
+              {(connection.PostgreSqlVersion.Major >= FeedCopies.CopyingMajor ? "synced" : "false")}
             FROM pg_catalog.pg_replication_slots WHERE {Primary} AND restart_lsn IS NOT NULL AND (slot_name::text, plugin::text, database::text) IN ({wanted})
             """, connection);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);

@@ -1,5 +1,5 @@
 using Npgsql;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;

@@ -1,6 +1,7 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -26,7 +27,7 @@ internal static class FailoverMark
         {
             await using LocalServer server = LocalServer.Of(settings, Limit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            List<KeyValuePair<string, string>> conninfo = Conninfo.ToolPairs(local, settings.Superuser, duty.Feed!.Database, passFile, FeedSlots.CopyingMajor);
+            List<KeyValuePair<string, string>> conninfo = Conninfo.ToolPairs(local, settings.Superuser, duty.Feed!.Database, passFile, FeedCopies.CopyingMajor);
             conninfo.Add(new("replication", "database"));
             // It waits for the slot, and has it before the consumer is back.
             Task<ToolResult> change = Tool.RunAsync(new()

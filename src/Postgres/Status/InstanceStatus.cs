@@ -1,8 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;

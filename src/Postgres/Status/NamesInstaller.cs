@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;

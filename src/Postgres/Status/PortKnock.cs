@@ -4,7 +4,7 @@ using Npgsql;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Postgres.Status;
 

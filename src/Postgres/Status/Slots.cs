@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using Npgsql;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 
@@ -86,7 +88,7 @@ public static class Slots
         string name = Users.Literal(duty.Name);
         string create = duty.Feed is { } feed
             ? $"SELECT pg_catalog.pg_create_logical_replication_slot({name}, "
-                + $"{Users.Literal(feed.Plugin)}{(major >= FeedSlots.CopyingMajor ? ", failover => true" : "")})"
+                + $"{Users.Literal(feed.Plugin)}{(major >= FeedCopies.CopyingMajor ? ", failover => true" : "")})"
             : $"SELECT pg_catalog.pg_create_physical_replication_slot({name}, true)";
         string drop = $"SELECT pg_catalog.pg_drop_replication_slot({name})";
         return duty.Step switch

@@ -2,8 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -26,7 +25,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     public long UnixMs => envelope.UnixMs;
 
     /// <summary>Who asked for the command, as the state may keep it; null for what nodes do by themselves.</summary>
-    public Requester? By { get; set; } = state.FeatureLevel >= ClusterStateMachine.AuditLevel ? envelope.By?.Bounded : null;
+    public Requester? By { get; set; } = state.FeatureLevel >= FeatureLevels.AuditLevel ? envelope.By?.Bounded : null;
 
     public ImmutableArray<EventRecord> Events => events.ToImmutable();
 
@@ -40,14 +39,6 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
 
     /// <summary>A reason as this state keeps it.</summary>
     public Grounds Keep(Grounds why) => why.KeptAt(State.FeatureLevel, earlier);
-
-    /// <summary>The text, cut to what the history may hold of it.</summary>
-    public static string Brief(string text)
-    {
-        if (text.Length <= ClusterStateMachine.TextCapacity) return text;
-        int end = char.IsHighSurrogate(text[ClusterStateMachine.TextCapacity - 1]) ? ClusterStateMachine.TextCapacity - 1 : ClusterStateMachine.TextCapacity;
-        return text[..end] + "...";
-    }
 
     /// <summary>A refusal where the cluster's phase has nothing to offer for the command.</summary>
     public Outcome Illegal() => Reject(ClusterLifecycle.Illegal(Asked));
@@ -70,14 +61,14 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     /// <inheritdoc cref="Move(ClusterTrigger, Leadership)"/>
     public string Move(InitializationTrigger trigger, Leadership next) => Move(InitializationLifecycle.Table, trigger, next);
 
-    private Outcome? Ask<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger)
+    internal Outcome? Ask<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger)
         where TTrigger : struct, Enum
     {
         (allowed, Refusal? refusal) = table.Fire(State.Leadership.Phase, trigger, Asked);
         return refusal is null ? null : Reject(refusal);
     }
 
-    private string Move<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger, Leadership next)
+    internal string Move<TTrigger>(LifecycleTable<ClusterPhase, TTrigger> table, TTrigger trigger, Leadership next)
         where TTrigger : struct, Enum
     {
         bool isAllowed = allowed is Transition<ClusterPhase, TTrigger> asked && asked.Trigger.Equals(trigger);
@@ -195,7 +186,7 @@ internal sealed class ApplyContext(ClusterState state, CommandEnvelope envelope,
     {
         if (events.Count == 0) return State;
         ImmutableArray<EventRecord> all = State.Events.AddRange(events);
-        if (all.Length > ClusterStateMachine.EventCapacity) all = all[(all.Length - ClusterStateMachine.EventCapacity)..];
+        if (all.Length > Limits.EventCapacity) all = all[(all.Length - Limits.EventCapacity)..];
         return State with { Events = all, EventCount = State.EventCount + events.Count };
     }
 }

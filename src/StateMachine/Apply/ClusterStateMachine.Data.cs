@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -18,7 +17,7 @@ public static partial class ClusterStateMachine
         HighWaterMark? mark = before?.HighWater;
         // The agent is filling an empty directory, so the data that the mark describes is gone. A copy that a no_leader method restores is judged by its lag.
         if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
-        if (state.FeatureLevel < DataSafetyLevel || report.Flushed is not { } flushed) return mark;
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || report.Flushed is not { } flushed) return mark;
         // Data that was known to be reverted runs as a primary. It may have passed its mark before the agent looked. Outside pause the agent has
         // to confirm that, because the last report of an elected member can date from before it caught up.
         if (report.Role == PostgresRole.Primary && before?.Report is { IsReverted: true } last && last.Incarnation == report.Incarnation
@@ -41,7 +40,7 @@ public static partial class ClusterStateMachine
 
     private static void ChangeMember(ApplyContext context, NodeName node, Func<Member, Member> change)
     {
-        if (context.State.FeatureLevel < DataSafetyLevel || !context.State.Members.TryGetValue(node, out Member? member)) return;
+        if (context.State.FeatureLevel < FeatureLevels.DataSafetyLevel || !context.State.Members.TryGetValue(node, out Member? member)) return;
         context.State = context.State with { Members = context.State.Members.SetItem(node, change(member)) };
     }
 
@@ -76,13 +75,13 @@ public static partial class ClusterStateMachine
     private static void AddPendingPromotion(ApplyContext context, PendingPromotion pending)
     {
         ImmutableArray<PendingPromotion> known = context.State.PendingPromotions ?? [];
-        if (context.State.FeatureLevel < DataSafetyLevel || known.Contains(pending)) return;
+        if (context.State.FeatureLevel < FeatureLevels.DataSafetyLevel || known.Contains(pending)) return;
         context.State = context.State with { PendingPromotions = Bounded(known.Add(pending), PendingPromotionCapacity) };
     }
 
     private static Outcome? RefuseDataCommand(ApplyContext context, NodeName node) =>
-        context.State.FeatureLevel < DataSafetyLevel
-            ? context.Reject(OutcomeCode.FeatureLevel, Why.DataSafetyLater.Of(context.State.FeatureLevel, DataSafetyLevel))
+        context.State.FeatureLevel < FeatureLevels.DataSafetyLevel
+            ? context.Reject(OutcomeCode.FeatureLevel, Why.DataSafetyLater.Of(context.State.FeatureLevel, FeatureLevels.DataSafetyLevel))
         : context.State.Members.ContainsKey(node) ? null
         : context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(node));
 
@@ -103,9 +102,9 @@ public static partial class ClusterStateMachine
 
     private static WalDiscarded EventOf(NodeName node, DiscardedWal wal) => new(node, wal with
     {
-        Directory = ApplyContext.Brief(wal.Directory),
-        Command = ApplyContext.Brief(wal.Command),
-        Problem = ApplyContext.Brief(wal.Problem),
+        Directory = Limits.Brief(wal.Directory),
+        Command = Limits.Brief(wal.Command),
+        Problem = Limits.Brief(wal.Problem),
     });
 
     /// <summary>Gives a member the turn to remove its data, unless another member has the turn.</summary>

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
@@ -56,7 +55,7 @@ public static partial class ClusterStateMachine
     {
         if (context.Ask(ClusterTrigger.Decline) is { } refusal) return refusal;
         Vacancy vacancy = context.State.Vacancy!;
-        string reason = ApplyContext.Brief(c.Reason);
+        string reason = Limits.Brief(c.Reason);
         string rule = Answer(context, ClusterTrigger.Decline, vacancy, c.Node, null, new(c.Node, c.Incarnation, reason, context.Index));
         context.Record(rule, new NodeDeclined(vacancy.Id, c.Node, reason));
         return CloseWhenAnswered(context);
@@ -69,7 +68,7 @@ public static partial class ClusterStateMachine
         bool answered = vacancy.Stands.ContainsKey(c.Node) || vacancy.Declines.ContainsKey(c.Node);
         // Noted even when there is nothing to withdraw yet: the stand may still be on its way, and must not count when it arrives.
         string rule = Answer(context, ClusterTrigger.Withdraw, vacancy, c.Node, null, null);
-        if (answered) context.Record(rule, new NodeWithdrew(vacancy.Id, c.Node, Grounds.Said(ApplyContext.Brief(c.Reason))));
+        if (answered) context.Record(rule, new NodeWithdrew(vacancy.Id, c.Node, Grounds.Said(Limits.Brief(c.Reason))));
         return context.Accept();
     }
 
@@ -87,7 +86,7 @@ public static partial class ClusterStateMachine
         {
             if (!vacancy.Stands.ContainsKey(candidate) && !vacancy.Declines.ContainsKey(candidate)) return context.Accept();
             // Where others must confirm what it has, they are waited for too.
-            bool needsOthers = context.State is { FeatureLevel: >= SynchronousLevel, Sync.Quorum: > 0 } && vacancy.Stands.ContainsKey(candidate);
+            bool needsOthers = context.State is { FeatureLevel: >= FeatureLevels.SynchronousLevel, Sync.Quorum: > 0 } && vacancy.Stands.ContainsKey(candidate);
             return needsOthers && !HaveAllAnswered(context.State, vacancy) && ElectionRules.Judge(context.State, vacancy).Winner is null
                 ? context.Accept()
                 : Conclude(context, vacancy);
@@ -154,7 +153,7 @@ public static partial class ClusterStateMachine
         SyncState sync = context.State.Sync;
         SyncState alone = new(winner.Node, [], 0, context.Index) { LeaderIncarnation = winner.Incarnation };
         // Who won although it may miss commits leaves nobody who agrees with it.
-        if (context.State.FeatureLevel < SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)
+        if (context.State.FeatureLevel < FeatureLevels.SynchronousLevel || !sync.Covers(winner.Node, winner.Incarnation)
             || winner.Continuity is DataContinuity.Reverted or DataContinuity.Refilled) return alone;
         if (sync.Leader == winner.Node) return sync with { Version = context.Index };
         ImmutableArray<SyncMember> standbys =

@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
@@ -33,7 +34,7 @@ public static partial class ClusterStateMachine
         if (context.Ask(InitializationTrigger.AbandonClaim) is { } refusal) return refusal;
         InitializationClaim claim = ClaimOf(context);
         string rule = context.Move(InitializationTrigger.AbandonClaim, new Uninitialized());
-        context.Record(rule, new InitializationAbandoned(claim.Node, false, Grounds.Said(ApplyContext.Brief(c.Reason))));
+        context.Record(rule, new InitializationAbandoned(claim.Node, false, Grounds.Said(Limits.Brief(c.Reason))));
         return context.Accept();
     }
 
@@ -54,7 +55,7 @@ public static partial class ClusterStateMachine
         // Since an earlier cluster was removed people could write a wish into its empty configuration, which ends here.
         if (context.State.Following is not null) context.MoveFollowing(FollowingTrigger.Leave, null);
         // A standby's data follow from the start; a primary that was adopted has to stop first.
-        if (context.State.Settings.IsStandbyCluster && FirstConfigurationLevel(context.State) >= StandbyClusterLevel)
+        if (context.State.Settings.IsStandbyCluster && ClusterChecks.FirstConfigurationLevel(context.State) >= FeatureLevels.StandbyClusterLevel)
             context.MoveFollowing(c.GrantLeadership ? FollowingTrigger.Ask : FollowingTrigger.Begin, new(context.Index) { HasBegun = !c.GrantLeadership });
         context.Record("init.complete", new InitializationCompleted(c.Node, c.SystemIdentifier));
         if (c.GrantLeadership)
@@ -72,18 +73,11 @@ public static partial class ClusterStateMachine
         return context.Accept();
     }
 
-    /// <summary>
-    /// The feature level by which the first configuration is judged. The level in force is raised once there is a leader; until then what every member says it
-    /// supports holds, so that versions agree on a configuration that only some can read.
-    /// </summary>
-    public static int FirstConfigurationLevel(ClusterState state) =>
-        Math.Max(state.FeatureLevel, state.Members.Values.Select(static member => member.Report.FeatureLevel).DefaultIfEmpty(1).Min());
-
     /// <summary>Without them every former primary would be taken for one whose promotion nobody recorded, and lose its data or its vote.</summary>
     private static ImmutableArray<Promotion>? LineageAfterWipe(ClusterState state)
     {
-        if (state.FeatureLevel < LongMemoryLevel) return null;
-        ImmutableArray<Promotion> all = Bounded([.. state.FormerLineage ?? [], .. state.Lineage], LineageCapacity);
+        if (state.FeatureLevel < FeatureLevels.LongMemoryLevel) return null;
+        ImmutableArray<Promotion> all = Bounded([.. state.FormerLineage ?? [], .. state.Lineage], Limits.LineageCapacity);
         return all.IsEmpty ? null : all;
     }
 
@@ -111,7 +105,7 @@ public static partial class ClusterStateMachine
             Lineage = [],
         };
         ForgetData(context);
-        context.Record(rule, new ClusterWiped(ApplyContext.Brief(c.Reason)));
+        context.Record(rule, new ClusterWiped(Limits.Brief(c.Reason)));
         return context.Accept();
     }
 }

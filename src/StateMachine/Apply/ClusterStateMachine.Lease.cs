@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -44,7 +44,7 @@ public static partial class ClusterStateMachine
     private static Outcome Release(ApplyContext context, ReleaseLeader c)
     {
         if (context.Ask(ClusterTrigger.Release) is { } refusal) return refusal;
-        OpenVacancy(context, ClusterTrigger.Release, context.State.Lease!, c.Reason, Grounds.Said(ApplyContext.Brief(c.Detail)), c.ShutdownLsn, c.Candidate,
+        OpenVacancy(context, ClusterTrigger.Release, context.State.Lease!, c.Reason, Grounds.Said(Limits.Brief(c.Detail)), c.ShutdownLsn, c.Candidate,
             c.Node);
         return context.Accept();
     }
@@ -90,13 +90,13 @@ public static partial class ClusterStateMachine
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
         // A restore abandons the timelines after its parent. Their promotions stay recorded, but their forks are no longer part of the leader's history.
-        ImmutableArray<Promotion> lineage = same is null && RestoresAncestor(context.State, c)
+        ImmutableArray<Promotion> lineage = same is null && ClusterChecks.RestoresAncestor(context.State, c)
             ? [.. context.State.Lineage.Select(old => old.Timeline > c.ParentTimeline ? old with { ParentTimeline = default, ForkLsn = default } : old)]
             : context.State.Lineage;
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
         string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
-        context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), LineageCapacity), PendingPromotions = null };
+        context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), Limits.LineageCapacity), PendingPromotions = null };
         // Until the winner has applied this entry, it promotes a crashed PostgreSQL again. The position explains no fork of another member.
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(c.Node, new(c.Timeline, new(ulong.MaxValue))));
         if (same is null) NotePromotion(context, c);
@@ -105,39 +105,6 @@ public static partial class ClusterStateMachine
         context.Record(rule, new LeaderPromoted(promotion));
         return context.Accept();
     }
-
-    /// <summary>
-    /// Why a report cannot be what PostgreSQL did, or null. Elections refuse candidates whose history lacks the newest promotion, hence
-    /// the next promotion grows out of it; a report that does not would make them refuse everybody who is right.
-    /// </summary>
-    internal static Grounds? PromotionProblem(ClusterState state, ReportPromoted c)
-    {
-        if (!c.Timeline.IsKnown) return Why.NoTimeline.Of();
-        if (c.ParentTimeline.IsKnown && (c.Timeline <= c.ParentTimeline || !c.ForkLsn.IsValid))
-            return Why.ImpossibleFork.Of(c.Timeline, c.ParentTimeline, c.ForkLsn);
-        if (state.LatestPromotion is not { } latest) return null;
-        // The timelines of a standby cluster are made elsewhere; none followed anybody yet.
-        bool follows = state.Settings.IsStandbyCluster && state.FeatureLevel < ShortTimingsRaisedLevel;
-        if (c.Timeline < latest.Timeline) return Why.TimelineBelow.Of(c.Timeline, latest.Timeline, latest.Node);
-        if (c.Timeline == latest.Timeline)
-        {
-            bool sameOrigin = !c.ParentTimeline.IsKnown || (c.ParentTimeline == latest.ParentTimeline && c.ForkLsn == latest.ForkLsn);
-            return follows || (c.Node == latest.Node && sameOrigin)
-                ? null
-                : Why.TimelineTaken.Of(c.Timeline, latest.Node, latest.ParentTimeline, latest.ForkLsn);
-        }
-        return follows || c.ParentTimeline >= latest.Timeline || RestoresAncestor(state, c)
-            ? null
-            : Why.OtherBranch.Of(c.Timeline, c.ParentTimeline, latest.Node, latest.Timeline);
-    }
-
-    /// <summary>
-    /// Whether a leader that is already promoted reports a timeline that branches off an ancestor of the cluster's timeline. A restore does that. The winner
-    /// of an election may not.
-    /// </summary>
-    private static bool RestoresAncestor(ClusterState state, ReportPromoted c) =>
-        state is { FeatureLevel: >= AncestorRestoreLevel, Leadership: Led led } && c.ParentTimeline.IsKnown && c.ParentTimeline < led.Promotion.Timeline
-        && (state.Lineage.Any(old => old.ParentTimeline == c.ParentTimeline) || state.History.Any(left => left.Timeline == c.ParentTimeline));
 
     private static Outcome Checkpointed(ApplyContext context, ReportCheckpointed c)
     {
@@ -149,9 +116,6 @@ public static partial class ClusterStateMachine
         context.Record(rule, new LeaderCheckpointed(c.Node, c.Epoch, c.CheckpointLsn));
         return context.Accept();
     }
-
-    /// <summary>The feature level from which a restore may branch off an earlier timeline than the cluster's.</summary>
-    public const int AncestorRestoreLevel = 7;
 
     /// <summary>The words of PostgreSQL's own history files, which <c>GET /history</c> answers as Patroni does: a value of that format.</summary>
     private const string UsualSwitch = "no recovery target specified";

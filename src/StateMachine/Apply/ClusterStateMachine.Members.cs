@@ -1,12 +1,11 @@
 using System.Collections.Immutable;
 using System.Text;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
@@ -35,9 +34,9 @@ public static partial class ClusterStateMachine
             context.Record(move.Rule, new MemberJoined(c.Node, before is not null));
         if (before is null || IsSignificant(before.Report, c.Report))
         {
-            var changed = new MemberChanged(c.Node, c.Report.State, c.Report.Role, c.Report.Timeline, ApplyContext.Brief(c.Report.Note))
+            var changed = new MemberChanged(c.Node, c.Report.State, c.Report.Role, c.Report.Timeline, Limits.Brief(c.Report.Note))
             {
-                Replication = ApplyContext.Brief(c.Report.ReplicationState),
+                Replication = Limits.Brief(c.Report.ReplicationState),
                 Incarnation = c.Report.Incarnation,
                 Origin = c.Report.Origin,
             };
@@ -74,7 +73,7 @@ public static partial class ClusterStateMachine
     /// </summary>
     private static bool IsOldNews(ApplyContext context, MemberChanged changed)
     {
-        if (context.State.FeatureLevel < LongMemoryLevel) return false;
+        if (context.State.FeatureLevel < FeatureLevels.LongMemoryLevel) return false;
         int told = 0;
         string words = WithoutNumbers(changed.Note);
         for (int i = context.State.Events.Length - 1; i >= 0; i--)
@@ -123,23 +122,23 @@ public static partial class ClusterStateMachine
     /// <summary>A report is made until its node sees it in the history: one that is there already is accepted and changes nothing.</summary>
     private static Outcome Fenced(ApplyContext context, ReportFenced c)
     {
-        if (context.State.FeatureLevel < FencesReportedLevel)
-            return context.Reject(OutcomeCode.FeatureLevel, Why.FencesLater.Of(context.State.FeatureLevel, FencesReportedLevel));
+        if (context.State.FeatureLevel < FeatureLevels.FencesReportedLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.FencesLater.Of(context.State.FeatureLevel, FeatureLevels.FencesReportedLevel));
         if (!context.State.Peers.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownPeer.Of(c.Node));
         if (c.Fence is not { Killed: > 0, SignalledMs: >= 0, ElapsedMs: >= 0, Left: >= 0 })
             return context.Reject(OutcomeCode.Invalid, Why.NoFence.Of(c.Fence.Killed, c.Fence.ElapsedMs));
         if (context.State.RecordsFence(c.Node, c.Fence.AtUnixMs)) return context.Accept();
-        context.Record("guard.fence", new GuardFenced(c.Node, c.Fence with { Reason = ApplyContext.Brief(c.Fence.Reason) }));
+        context.Record("guard.fence", new GuardFenced(c.Node, c.Fence with { Reason = Limits.Brief(c.Fence.Reason) }));
         return context.Accept();
     }
 
     private static Outcome TellProxy(ApplyContext context, TellProxy c)
     {
-        if (context.State.FeatureLevel < ProxyToldLevel)
-            return context.Reject(OutcomeCode.FeatureLevel, Why.ProxiesLater.Of(context.State.FeatureLevel, ProxyToldLevel));
+        if (context.State.FeatureLevel < FeatureLevels.ProxyToldLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.ProxiesLater.Of(context.State.FeatureLevel, FeatureLevels.ProxyToldLevel));
         if (!context.State.Members.TryGetValue(c.Node, out Member? member)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(c.Node));
         context.State = context.State with
-        { Members = context.State.Members.SetItem(c.Node, member with { ProxyUrl = c.Url.Length == 0 ? null : ApplyContext.Brief(c.Url) }) };
+        { Members = context.State.Members.SetItem(c.Node, member with { ProxyUrl = c.Url.Length == 0 ? null : Limits.Brief(c.Url) }) };
         return context.Accept();
     }
 
@@ -152,36 +151,17 @@ public static partial class ClusterStateMachine
             : context.MovePeer(PeerTrigger.Register, peer.Name, peer, new PeerRegistered(peer)) ?? context.Accept();
     }
 
-    /// <summary>Why a registered node must stay, or null. Asked before its vote is taken from it, too.</summary>
-    /// <param name="state">The applied state.</param>
-    /// <param name="node">The node.</param>
-    /// <param name="isStopped">Whether an operator knows that no PostgreSQL of the removed nodes runs any more: one of them led last.</param>
-    public static Refusal? WhyNotRemoved(ClusterState state, NodeName node, bool isStopped) =>
-        state.Leader == node ? new(OutcomeCode.RequestConflict, Why.PeerLeads.Of(node))
-        : state.Leadership is Initializing { Claim: var claim } && claim.Node == node
-            ? new(OutcomeCode.RequestConflict, Why.PeerInitializes.Of(node, claim.ClaimIndex))
-        : !isStopped && EndsTopology(state, node) && state.Vacancy is { } vacancy && (!vacancy.IsReleased || vacancy.Former is not null)
-            ? new(OutcomeCode.RequestConflict, Why.PeerMayWrite.Of(string.Join(", ", state.FailsafeTopology.Keys), node))
-        : null;
-
-    /// <summary>
-    /// Whether nobody leads and the node is the last of the topology of failsafe mode that is still registered. The others may not win an election as long as
-    /// the topology holds, and only a leader changes it: with all of its members gone, nobody would ever lead again.
-    /// </summary>
-    private static bool EndsTopology(ClusterState state, NodeName node) =>
-        state is { FeatureLevel: >= LongMemoryLevel, Vacancy: not null } && state.FailsafeTopology.ContainsKey(node)
-            && !state.FailsafeTopology.Keys.Any(other => other != node && state.Peers.ContainsKey(other));
-
     private static Outcome Remove(ApplyContext context, RemovePeer c)
     {
-        bool endsTopology = EndsTopology(context.State, c.Node), hasData = context.State.Peers.GetValueOrDefault(c.Node) is { Kind: PeerKind.Data };
+        bool endsTopology = ClusterChecks.EndsTopology(context.State, c.Node),
+        hasData = context.State.Peers.GetValueOrDefault(c.Node) is { Kind: PeerKind.Data };
         if (context.MovePeer(PeerTrigger.Remove, c.Node, null, new PeerRemoved(c.Node)) is { } refusal) return refusal;
         if (context.State.Members.TryGetValue(c.Node, out Member? member)) context.MoveMember(c.Node, MemberTrigger.Remove);
         if (hasData) RetireSlots(context, [SlotNames.Of(c.Node)]);
         if (member?.ScheduledRestart is not null) context.MoveRestart(RestartTrigger.Remove, c.Node, null, null);
         foreach ((NodeMode mode, _) in member?.Orders ?? []) context.MoveMode(ModeTrigger.Remove, c.Node, mode, null, null);
         context.State = context.State with { Members = context.State.Members.Remove(c.Node) };
-        if (context.State.FeatureLevel >= SynchronousLevel && context.State.Sync.Standbys.Any(member => member.Node == c.Node))
+        if (context.State.FeatureLevel >= FeatureLevels.SynchronousLevel && context.State.Sync.Standbys.Any(member => member.Node == c.Node))
         {
             // As many others as before are asked; where fewer are left, only the primary can lead.
             SyncState before = context.State.Sync;

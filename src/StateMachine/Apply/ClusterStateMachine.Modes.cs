@@ -1,8 +1,8 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
@@ -26,9 +26,10 @@ public static partial class ClusterStateMachine
     /// <summary>Nothing but the record.</summary>
     private static Outcome NoteRequest(ApplyContext context, NoteRequest c)
     {
-        if (context.State.FeatureLevel < AuditLevel) return context.Reject(OutcomeCode.FeatureLevel, Why.AuditLater.Of(context.State.FeatureLevel, AuditLevel));
+        if (context.State.FeatureLevel < FeatureLevels.AuditLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.AuditLater.Of(context.State.FeatureLevel, FeatureLevels.AuditLevel));
         if (!context.State.Peers.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownPeer.Of(c.Node));
-        var noted = new RequestNoted(c.Node, ApplyContext.Brief(c.Request), c.Status);
+        var noted = new RequestNoted(c.Node, Limits.Brief(c.Request), c.Status);
         if (!context.State.Events.Any(
             known => context.UnixMs - known.UnixMs < NoteIntervalMs && known.By == context.By && known.Event is RequestNoted one && one == noted))
             context.Record("request.note", noted);

@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
@@ -12,7 +10,7 @@ namespace Patroni.Raft.StateMachine.Apply;
 public static partial class ClusterStateMachine
 {
     /// <summary>
-    /// Of the set at most <c>quorum</c> standbys may be missing where a commit is acknowledged (<see cref="SyncPlan"/>). When more than that have
+    /// Of the set at most <c>quorum</c> standbys may be missing where a commit is acknowledged (<see cref="Synchronous.SyncPlan"/>). When more than that have
     /// disconnected, nothing can be acknowledged under this epoch any more, whatever the clock of its holder says, and an election need not wait for the lease.
     /// </summary>
     private static Outcome Pledge(ApplyContext context, PledgeDetached c)

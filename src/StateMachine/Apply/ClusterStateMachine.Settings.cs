@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -11,19 +11,6 @@ namespace Patroni.Raft.StateMachine.Apply;
 
 public static partial class ClusterStateMachine
 {
-    /// <summary>Problems of a configuration that a refusal names; further ones are found by whoever validates it again.</summary>
-    private const int ProblemCapacity = 10;
-
-    /// <summary>The places and kinds of the problems. What is wrong in words tells the validation, see <see cref="DynamicConfiguration.Validate"/>.</summary>
-    internal static Grounds? ConfigProblem(ClusterState state, string json, int judgedAt)
-    {
-        IReadOnlyList<ConfigurationProblem> problems = DynamicConfiguration.Validate(json, judgedAt);
-        if (problems.Count == 0) return null;
-        return state.FeatureLevel < GroundsLevel
-            ? Grounds.Said(ConfigurationProblem.Join(problems))
-            : Why.ConfigurationInvalid.Of([.. problems.Take(ProblemCapacity).Select(static problem => $"{problem.Path} {problem.Kind}".TrimStart())]);
-    }
-
     private static Outcome Patch(ApplyContext context, PatchConfig c)
     {
         if (CheckVersion(context, c.ExpectedVersion) is { } refusal) return refusal;
@@ -48,7 +35,8 @@ public static partial class ClusterStateMachine
         // The API checks this too, but concurrent patches can exceed the limits together.
         if (context.State.FeatureLevel >= SettingLimits.Level && SettingLimits.Check(json, context.State.Config.Settings.Document) is not null)
             return context.Reject(OutcomeCode.InvalidConfiguration, Why.ConfigurationInvalid.Of(["size OutOfRange"]));
-        if (ConfigProblem(context.State, json, context.State.FeatureLevel) is { } problem) return context.Reject(OutcomeCode.InvalidConfiguration, problem);
+        if (ClusterChecks.ConfigProblem(context.State, json, context.State.FeatureLevel) is { } problem)
+            return context.Reject(OutcomeCode.InvalidConfiguration, problem);
         if (json == context.State.Config.Json) return context.Accept();
         ConfigDocument changed = new(json, context.Index);
         DynamicConfiguration next = changed.Settings;
@@ -60,7 +48,8 @@ public static partial class ClusterStateMachine
         ConfigDocument before = context.State.Config;
         context.State = context.State with { Config = changed };
         KeepVersion(context, before);
-        context.Record(rule, new ConfigChanged(context.Index, ApplyContext.Brief(context.State.FeatureLevel < AuditLevel ? change : WithoutPasswords(change))));
+        context.Record(rule, new ConfigChanged(context.Index,
+            Limits.Brief(context.State.FeatureLevel < FeatureLevels.AuditLevel ? change : WithoutPasswords(change))));
         ChangeOrigin(context, followed);
         return context.Accept();
     }
@@ -68,15 +57,15 @@ public static partial class ClusterStateMachine
     /// <summary>Adds the configuration in force to those of the past, and drops the oldest beyond what is kept.</summary>
     private static void KeepVersion(ApplyContext context, ConfigDocument before)
     {
-        if (context.State.FeatureLevel < AuditLevel) return;
+        if (context.State.FeatureLevel < FeatureLevels.AuditLevel) return;
         // The first one came with the cluster, or was written while nobody kept them.
         long since = context.State.Events.FirstOrDefault(record => record.Index == before.Version)?.UnixMs ?? 0;
         ImmutableArray<ConfigVersion> former = before.Version == 0 ? [] : [new(before.Version, since, WithoutPasswords(before.Json))];
         ImmutableArray<ConfigVersion> all = Bounded(
             (context.State.ConfigVersions ?? former).Add(new(context.Index, context.UnixMs, WithoutPasswords(context.State.Config.Json)) { By = context.By }),
-            ConfigVersionCapacity);
+            Limits.ConfigVersionCapacity);
         int first = all.Length - 1, length = all[first].Json.Length;
-        while (first > 0 && (length += all[first - 1].Json.Length) <= ConfigVersionsLength) first--;
+        while (first > 0 && (length += all[first - 1].Json.Length) <= Limits.ConfigVersionsLength) first--;
         context.State = context.State with { ConfigVersions = all[first..] };
     }
 
@@ -137,7 +126,7 @@ public static partial class ClusterStateMachine
         if (entries.IsEmpty) return;
         ImmutableArray<HistoryEntry> kept = context.State.History.RemoveAll(entry => entry.Timeline >= entries[0].Timeline);
         int capacity = context.State.Settings.MaxTimelinesHistory;
-        context.State = context.State with { History = Bounded(kept.AddRange(entries), capacity > 0 ? capacity : LineageCapacity) };
+        context.State = context.State with { History = Bounded(kept.AddRange(entries), capacity > 0 ? capacity : Limits.LineageCapacity) };
     }
 
     private static ImmutableSortedDictionary<NodeName, string> NoTopology => ImmutableSortedDictionary<NodeName, string>.Empty;
@@ -153,7 +142,7 @@ public static partial class ClusterStateMachine
             if (member.Report.FeatureLevel < c.Level)
                 return context.Reject(OutcomeCode.FeatureLevel, Why.LevelUnsupported.Of(member.Name, member.Report.FeatureLevel));
         }
-        bool knewSlots = context.State.FeatureLevel >= SlotsLevel;
+        bool knewSlots = context.State.FeatureLevel >= FeatureLevels.SlotsLevel;
         context.State = context.State with { FeatureLevel = c.Level };
         if (!knewSlots) RetireSlotsOfHistory(context);
         context.Record("cluster.feature-level", new FeatureLevelRaised(c.Level));
@@ -165,12 +154,13 @@ public static partial class ClusterStateMachine
         if (c.Generation <= context.State.Generation)
             return context.Reject(OutcomeCode.StaleVersion, Why.GenerationReached.Of(context.State.Generation));
         context.State = context.State with { Generation = c.Generation };
-        context.Record("cluster.generation", new GenerationRaised(c.Generation, ApplyContext.Brief(c.Reason)));
+        context.Record("cluster.generation", new GenerationRaised(c.Generation, Limits.Brief(c.Reason)));
         // All other nodes were stopped for it, so nobody relies on their promises; and a survivor that was away when the topology was written could never lead.
-        if (context.State is { FeatureLevel: >= LongMemoryLevel, FailsafeTopology.IsEmpty: false }) context.MoveFailsafe(FailsafeTrigger.Forget, NoTopology);
+        if (context.State is { FeatureLevel: >= FeatureLevels.LongMemoryLevel, FailsafeTopology.IsEmpty: false })
+            context.MoveFailsafe(FailsafeTrigger.Forget, NoTopology);
         // The lost end of the log may have changed the set: by an old one a node would win that misses commits, over one that has them. Without it the most
         // WAL wins.
-        if (context.State is { FeatureLevel: >= SynchronousLevel, Sync.Leader: not null })
+        if (context.State is { FeatureLevel: >= FeatureLevels.SynchronousLevel, Sync.Leader: not null })
         {
             (string rule, _) = context.MoveSyncSet(SyncSetTrigger.Forget, () => SyncState.None with { Version = context.Index });
             context.Record(rule, new SyncStateChanged(context.State.Sync));

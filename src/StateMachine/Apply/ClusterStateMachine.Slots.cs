@@ -1,11 +1,10 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
@@ -30,10 +29,10 @@ public static partial class ClusterStateMachine
     /// <summary>A slot that ends again and again is one piece of news an hour, or it would push everything else out of the history.</summary>
     private static Outcome ReportSlot(ApplyContext context, ReportSlot c)
     {
-        if (context.State.FeatureLevel < SlotsLevel)
-            return context.Reject(OutcomeCode.FeatureLevel, Why.SlotsLater.Of(context.State.FeatureLevel, SlotsLevel));
+        if (context.State.FeatureLevel < FeatureLevels.SlotsLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.SlotsLater.Of(context.State.FeatureLevel, FeatureLevels.SlotsLevel));
         if (!context.State.Members.ContainsKey(c.Node)) return context.Reject(OutcomeCode.UnknownNode, Why.UnknownMember.Of(c.Node));
-        var ended = new SlotEnded(c.Node, ApplyContext.Brief(c.Slot), c.Fate);
+        var ended = new SlotEnded(c.Node, Limits.Brief(c.Slot), c.Fate);
         if (!context.State.Events.Any(record => record.Event is SlotEnded known && known == ended && context.UnixMs - record.UnixMs < SlotNewsMs))
             context.Record("slot.ended", ended);
         return context.Accept();
@@ -51,7 +50,7 @@ public static partial class ClusterStateMachine
     /// <summary>The primary has these slots, or is about to make them: from now on the logical ones among them are made no second time.</summary>
     private static void NoteFeeds(ApplyContext context, ImmutableArray<SlotPosition> slots)
     {
-        if (slots.IsEmpty || context.State.FeatureLevel < SlotsLevel || !context.State.Settings.CopiesLogicalSlots) return;
+        if (slots.IsEmpty || context.State.FeatureLevel < FeatureLevels.SlotsLevel || !context.State.Settings.CopiesLogicalSlots) return;
         ImmutableArray<string> known = context.State.Feeds ?? [];
         ImmutableArray<string> news =
         [
@@ -73,7 +72,7 @@ public static partial class ClusterStateMachine
 
     private static void RetireSlots(ApplyContext context, ImmutableArray<string> names)
     {
-        if (context.State.FeatureLevel < SlotsLevel || names.IsEmpty) return;
+        if (context.State.FeatureLevel < FeatureLevels.SlotsLevel || names.IsEmpty) return;
         ImmutableArray<string> former = context.State.FormerSlots ?? [];
         context.State = context.State with { FormerSlots = Bounded([.. former.Except(names), .. names.Distinct()], FormerSlotCapacity) };
     }

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -15,7 +14,7 @@ public static partial class ClusterStateMachine
     private static void ChangeOrigin(ApplyContext context, bool followedBefore)
     {
         if (!context.State.Config.Settings.IsStandbyCluster) LeaveRemote(context);
-        else if (!followedBefore && context.State.Following is null && context.State.FeatureLevel >= StandbyClusterLevel)
+        else if (!followedBefore && context.State.Following is null && context.State.FeatureLevel >= FeatureLevels.StandbyClusterLevel)
             context.MoveFollowing(FollowingTrigger.Ask, new(context.Index));
     }
 
@@ -76,7 +75,7 @@ public static partial class ClusterStateMachine
         string rule = context.Move(ClusterTrigger.ReportStandby, new Led(lease with { Barred = lease.Barred.Clear() }, promotion, true));
         ImmutableArray<Promotion> lineage = [.. context.State.Lineage.Select(static earlier => earlier with { ParentTimeline = default, ForkLsn = default }),
             promotion];
-        context.State = context.State with { Lineage = Bounded(lineage, LineageCapacity) };
+        context.State = context.State with { Lineage = Bounded(lineage, Limits.LineageCapacity) };
         // Timelines that are not in the history any more were left behind as a whole.
         TimelineId oldest = c.History.IsEmpty ? default : c.History[0].Timeline;
         context.State = context.State with

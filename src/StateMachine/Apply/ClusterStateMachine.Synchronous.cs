@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
@@ -21,7 +19,7 @@ public static partial class ClusterStateMachine
         bool isSame = before.Leader == c.Leader && before.Quorum == c.Quorum && before.Standbys.SequenceEqual(c.Standbys);
         SyncReason WhyLeft(NodeName node) => c.Departures.FirstOrDefault(departure => departure.Node == node)?.Reason
             ?? (before.Leader != c.Leader || context.State.Leadership is Elected ? SyncReason.Promotion : SyncReason.Replaced);
-        if (context.State.FeatureLevel < SynchronousLevel) context.Record("sync.set", new SyncStateChanged(context.State.Sync));
+        if (context.State.FeatureLevel < FeatureLevels.SynchronousLevel) context.Record("sync.set", new SyncStateChanged(context.State.Sync));
         else if (!isSame) context.Record(rule, SetChanged(context.State, before, WhyLeft));
         return context.Accept();
     }
@@ -30,7 +28,7 @@ public static partial class ClusterStateMachine
     private static SyncStateChanged SetChanged(ClusterState state, SyncState before, Func<NodeName, SyncReason> whyLeft)
     {
         SyncState now = state.Sync;
-        if (state.FeatureLevel < SyncReasonsLevel || now.Leader is null) return new(now);
+        if (state.FeatureLevel < FeatureLevels.SyncReasonsLevel || now.Leader is null) return new(now);
         ImmutableArray<NodeName> entered = [.. now.Standbys.Except(before.Standbys).Select(static member => member.Node)];
         ImmutableArray<SyncDeparture> left = [.. before.Standbys.Except(now.Standbys).Where(member => member.Node != now.Leader)
             .Select(member => new SyncDeparture(member.Node, whyLeft(member.Node)))];

@@ -1,11 +1,9 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
@@ -25,90 +23,11 @@ public sealed record ApplyResult(ClusterState State, ImmutableArray<EventRecord>
 /// </summary>
 public static partial class ClusterStateMachine
 {
-    /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 7;
-
-    /// <summary>The feature level from which the log knows <see cref="ReportFenced"/>.</summary>
-    public const int FencesReportedLevel = 2;
-
-    /// <summary>The feature level from which timings that do not fit together are accepted and fitted, see <see cref="LeaseTimings.Fit"/>.</summary>
-    public const int TimingsFittedLevel = 3;
-
-    /// <summary>
-    /// The feature level from which timings shorter than can be kept are accepted and raised, and <c>standby_cluster</c>, which earlier versions accepted
-    /// without following anybody, relaxes no check.
-    /// </summary>
-    public const int ShortTimingsRaisedLevel = 4;
-
-    /// <summary>The feature level from which the log knows <see cref="TellProxy"/>.</summary>
-    public const int ProxyToldLevel = 4;
-
-    /// <summary>The feature level from which an election prefers the site of the former primary among equals.</summary>
-    public const int SitesLevel = 4;
-
-    /// <summary>The feature level from which the log keeps the synchronous set over elections, and the primary fills it.</summary>
-    public const int SynchronousLevel = 5;
-
-    /// <summary>The feature level from which the state keeps reasons as codes and values (<see cref="Grounds"/>), no longer as sentences.</summary>
-    public const int GroundsLevel = 5;
-
-    /// <summary>
-    /// The feature level from which the log knows <see cref="ReleaseMemberSlot"/>, which slots the cluster has made, and Patroni's short form of a permanent
-    /// slot.
-    /// </summary>
-    public const int SlotsLevel = 5;
-
-    /// <summary>The feature level from which the log knows <see cref="PledgeDetached"/> and <c>synchronous_fast_failover</c>.</summary>
-    public const int PledgesLevel = 5;
-
-    /// <summary>The feature level from which the log knows <see cref="FollowRemote"/>, and <c>standby_cluster</c> has an effect.</summary>
-    public const int StandbyClusterLevel = 5;
-
-    /// <summary>The feature level from which the log knows <see cref="SetNodeMode"/>.</summary>
-    public const int ModesLevel = 5;
-
-    /// <summary>The feature level from which the log knows who asked for a change, and keeps former configurations.</summary>
-    public const int AuditLevel = 5;
-
-    /// <summary>
-    /// The feature level from which the log remembers the promotions of a removed cluster and which nodes people removed, lets an operator's newer word count
-    /// while nobody leads, and tells what keeps happening to a member once an hour.
-    /// </summary>
-    public const int LongMemoryLevel = 5;
-
-    /// <summary>The feature level from which the log knows <see cref="HoldClients"/>.</summary>
-    public const int ClientsHeldLevel = 5;
-
-    /// <summary>The feature level from which the log knows <see cref="ReportBlocked"/>, and who entered and left the synchronous set, and why.</summary>
-    public const int SyncReasonsLevel = 6;
-
-    /// <summary>
-    /// The feature level from which the log keeps high-water marks and pending promotions, and knows <see cref="Commands.ClaimReclone"/>.
-    /// </summary>
-    public const int DataSafetyLevel = 7;
-
-    /// <summary>Events kept.</summary>
-    public const int EventCapacity = 1000;
-
-    /// <summary>Promotions kept.</summary>
-    public const int LineageCapacity = 1000;
-
-    /// <summary>Dynamic configurations kept, the present one among them.</summary>
-    public const int ConfigVersionCapacity = 50;
-
-    /// <summary>Characters that all of them have together at most; the present one is kept however long it is.</summary>
-    public const int ConfigVersionsLength = 500_000;
-
-    /// <summary>
-    /// Characters kept of one free text (a reason, a configuration change) in the history, so that a snapshot stays bounded whatever is proposed.
-    /// </summary>
-    public const int TextCapacity = 2000;
-
     /// <summary>Applies a committed command.</summary>
     /// <param name="state">The state after the entries before it.</param>
     /// <param name="envelope">The command.</param>
     /// <param name="index">Its log index; greater than every index applied before.</param>
-    /// <param name="earlier">The words that states below <see cref="GroundsLevel"/> keep, <see cref="Wording.Earlier"/>; above it they make no
+    /// <param name="earlier">The words that states below <see cref="FeatureLevels.GroundsLevel"/> keep, <see cref="Wording.Earlier"/>; above it they make no
     /// difference.</param>
     /// <exception cref="ArgumentOutOfRangeException">The index does not advance: the log delivered an entry twice or out of order.</exception>
     public static ApplyResult Apply(ClusterState state, CommandEnvelope envelope, long index, Wording? earlier = null)

@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Elections;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -38,9 +36,9 @@ public static class ElectionRules
         foreach (Decline decline in vacancy.Declines.Values)
             refused.Add(new(decline.Node, false, VerdictRule.Declined, Grounds.Said(decline.Reason), default, default, 0));
 
-        string? site = state.FeatureLevel < ClusterStateMachine.SitesLevel || vacancy.FormerHolder is not { } former ? null : SiteOf(state, former);
+        string? site = state.FeatureLevel < FeatureLevels.SitesLevel || vacancy.FormerHolder is not { } former ? null : SiteOf(state, former);
         bool IsLocal(Stand stand) => site is not null && SiteOf(state, stand.Node) == site;
-        bool serves = state.FeatureLevel >= ClusterStateMachine.SlotsLevel && state.Settings.CopiesLogicalSlots;
+        bool serves = state.FeatureLevel >= FeatureLevels.SlotsLevel && state.Settings.CopiesLogicalSlots;
         var order = new Preferences(IsLocal, stand => !serves || !HasUnreadyFeeds(state, stand.Node), state.Settings.RequiresLogicalSlots);
         eligible.Sort((left, right) => Compare(left, right, order));
         refused.Sort(static (left, right) => left.Node.CompareTo(right.Node));
@@ -52,12 +50,12 @@ public static class ElectionRules
     }
 
     /// <summary>
-    /// The source for <see cref="CatchUpRules"/>, or null. Streaming overwrites the winner's last WAL segment, so the
+    /// The source for <see cref="Elections.CatchUpRules"/>, or null. Streaming overwrites the winner's last WAL segment, so the
     /// source must pass every check of an election except for membership in the synchronous set.
     /// </summary>
     internal static NodeName? WalSource(ClusterState state, Vacancy vacancy, Stand winner)
     {
-        if (state is not { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, Settings.SynchronousModeStrict: true }
+        if (state is not { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false, Settings.SynchronousModeStrict: true }
             || state.Sync.Leader is null || winner.Timeline != state.LatestPromotion?.Timeline) return null;
         Stand? nearest = vacancy.Stands.Values
             .Where(other => other.Node != winner.Node && other.Timeline == winner.Timeline && other.History.SequenceEqual(winner.History)
@@ -117,7 +115,7 @@ public static class ElectionRules
     private static bool HasEveryAcknowledgedCommit(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
     {
         SyncState sync = state.Sync;
-        if (state.FeatureLevel < ClusterStateMachine.DataSafetyLevel || sync.Leader is null || sync.Covers(stand.Node, stand.Incarnation)
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || sync.Leader is null || sync.Covers(stand.Node, stand.Incarnation)
             || Refusal(state with { Sync = SyncState.None }, vacancy with { LastLeaderLsn = default }, stand, highest) is not null) return false;
         bool HasLostData(SyncMember member) =>
             state.Members.GetValueOrDefault(member.Node)?.Report is { } report && (report.IsReverted || report.Incarnation != member.Incarnation);
@@ -128,7 +126,7 @@ public static class ElectionRules
 
     /// <summary>Whether an operator accepted data loss for the node after the primary had stopped, and so knew that the node cannot catch up.</summary>
     private static bool IsLossAcceptedSince(ClusterState state, Vacancy vacancy, NodeName node) =>
-        state.FeatureLevel >= ClusterStateMachine.DataSafetyLevel && Fitness.AcceptsDataLoss(state, node) && state.Handover!.RequestIndex > vacancy.Id.Index;
+        state.FeatureLevel >= FeatureLevels.DataSafetyLevel && Fitness.AcceptsDataLoss(state, node) && state.Handover!.RequestIndex > vacancy.Id.Index;
 
     private static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, Vacancy vacancy, Stand stand, TimelineId highest)
     {
@@ -154,7 +152,7 @@ public static class ElectionRules
     {
         SyncState sync = state.Sync;
         if (sync.Quorum == 0 || sync.Leader is not { } leader || (stand.Node == leader && stand.Incarnation == sync.LeaderIncarnation)) return null;
-        if (state.FeatureLevel >= ClusterStateMachine.SynchronousLevel && (HasShutdown(state, vacancy, stand) || Fitness.AcceptsDataLoss(state, stand.Node)))
+        if (state.FeatureLevel >= FeatureLevels.SynchronousLevel && (HasShutdown(state, vacancy, stand) || Fitness.AcceptsDataLoss(state, stand.Node)))
             return null;
         int votes = 0;
         foreach (Stand other in vacancy.Stands.Values)
@@ -191,7 +189,7 @@ public static class ElectionRules
         // What it lacks comes from the remote primary, and that may have fewer bytes than before, after a failover of its own.
         if (state.IsStandbyCluster) return null;
         // Who is of the synchronous set has every acknowledged commit. What it lacks was promised to nobody, and nobody else may lead.
-        if (state.FeatureLevel >= ClusterStateMachine.SynchronousLevel && state.Sync.Covers(stand.Node, stand.Incarnation)) return null;
+        if (state.FeatureLevel >= FeatureLevels.SynchronousLevel && state.Sync.Covers(stand.Node, stand.Incarnation)) return null;
         long lag = Lsn.Lag(Lineages.SharedEnd(state, stand), vacancy.LastLeaderLsn);
         long limit = state.Settings.MaximumLagOnFailover;
         return lag > limit ? (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit)) : null;

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -29,7 +29,7 @@ public static class Lineages
     internal static bool IsPromotedByHand(ClusterState state, NodeName node, MemberReport report)
     {
         if (report.Role != PostgresRole.Primary || state.Leader == node || report.SystemIdentifier != state.SystemIdentifier
-            || state is not { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest }
+            || state is not { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest }
             || latest.Epoch.Generation != state.Generation || (state.PendingPromotions ?? []).Any(pending => pending.Node == node)) return false;
         // A copy of the primary's volume is on the cluster's timeline too, but it has a new incarnation.
         bool hasAdvanced = state.Members.GetValueOrDefault(node)?.Report is { } before && before.Incarnation == report.Incarnation
@@ -44,7 +44,7 @@ public static class Lineages
 
     /// <summary>Where the candidate's history leaves the last recorded timeline; null for a candidate that is not on a later timeline.</summary>
     internal static Lsn? ForkOf(ClusterState state, Stand stand) =>
-        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest }
+        state is { FeatureLevel: >= FeatureLevels.DataSafetyLevel, IsStandbyCluster: false, LatestPromotion: { } latest }
         && stand.Timeline > latest.Timeline
             ? stand.History.FirstOrDefault(fork => fork.Timeline == latest.Timeline)?.SwitchLsn
             : null;

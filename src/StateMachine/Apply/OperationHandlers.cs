@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Apply;
 
@@ -13,7 +13,7 @@ internal static class OperationHandlers
 {
     public static Outcome Start(ApplyContext context, StartOperation c)
     {
-        string kind = ApplyContext.Brief(c.Kind);
+        string kind = Limits.Brief(c.Kind);
         if (c.ExpectedVersion != 0 && context.State.Operation is not null
             && Close(context, OperationStatus.Cancelled, $"operation {context.Index} ({kind}) replaced this operation") is { } conflict) return conflict;
         Operation started = At(new(context.Index, kind, c.Parameters, context.UnixMs, context.State.Lease?.Epoch ?? default, context.By, c.Step),
@@ -42,7 +42,7 @@ internal static class OperationHandlers
         Operation? next = context.State.Operation;
         if (next?.Step.TaskOf(c.Node) is { } task)
         {
-            ImmutableArray<MemberTask> tasks = next.Step.Tasks.Replace(task, task with { State = c.State, Reason = ApplyContext.Brief(c.Reason) });
+            ImmutableArray<MemberTask> tasks = next.Step.Tasks.Replace(task, task with { State = c.State, Reason = Limits.Brief(c.Reason) });
             next = next with { Version = context.Index, Step = next.Step with { Tasks = tasks } };
         }
         return context.MoveOperation(OperationTrigger.Report, next, null) ?? ApplyInner(context, c.Touch, null);
@@ -52,7 +52,7 @@ internal static class OperationHandlers
     public static Outcome? Close(ApplyContext context, OperationStatus status, string reason)
     {
         Operation? ended = context.State.Operation is { } running
-            ? running with { Status = status, Reason = ApplyContext.Brief(reason), Version = context.Index, ChangedUnixMs = context.UnixMs }
+            ? running with { Status = status, Reason = Limits.Brief(reason), Version = context.Index, ChangedUnixMs = context.UnixMs }
             : null;
         return context.MoveOperation(OperationTrigger.End, ended, ended is null ? null : new OperationEnded(ended.Id, ended.Kind, status, ended.Reason));
     }
@@ -61,7 +61,7 @@ internal static class OperationHandlers
     {
         Step = step with
         {
-            Name = ApplyContext.Brief(step.Name),
+            Name = Limits.Brief(step.Name),
             Tasks = [.. step.Tasks.Select(task => task.Index == 0 ? task with { Index = context.Index } : task)],
         },
         Version = context.Index,

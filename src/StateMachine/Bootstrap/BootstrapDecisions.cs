@@ -1,14 +1,15 @@
 using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Bootstrap;
 
@@ -83,7 +84,7 @@ public static class BootstrapDecisions
     {
         (DynamicConfiguration? settings,
             IReadOnlyList<ConfigurationProblem> problems) = DynamicConfiguration.Parse(view.BootstrapConfigJson,
-                ClusterStateMachine.FirstConfigurationLevel(view.State));
+                ClusterChecks.FirstConfigurationLevel(view.State));
         if (settings is null)
         {
             string wrong = $"bootstrap.dcs: {string.Join("; ", problems)}";
@@ -91,7 +92,7 @@ public static class BootstrapDecisions
         }
         // A stopped primary that is to follow a remote one must not start writable even for a moment: the rewind would discard what clients commit.
         bool becomesStandby = view.Server is ServerStopped && settings.IsStandbyCluster
-            && ClusterStateMachine.FirstConfigurationLevel(view.State) >= ClusterStateMachine.StandbyClusterLevel;
+            && ClusterChecks.FirstConfigurationLevel(view.State) >= FeatureLevels.StandbyClusterLevel;
         var completion = new CompleteInitialization(
             claim.ClaimIndex, view.Self, data.SystemIdentifier, GrantLeadership: !data.IsStandby && !becomesStandby, view.BootstrapConfigJson);
         if (data.IsStandby || view.Server is ServerStopped)

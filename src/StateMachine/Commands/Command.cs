@@ -1,5 +1,5 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Commands;
@@ -11,7 +11,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 public sealed record CommandEnvelope(CommandId Id, long UnixMs, Command Command)
 {
     /// <summary>
-    /// Who asked for it; null for what nodes do by themselves. Only where the feature level is <see cref="ClusterStateMachine.AuditLevel"/> at least.
+    /// Who asked for it; null for what nodes do by themselves. Only where the feature level is <see cref="FeatureLevels.AuditLevel"/> at least.
     /// </summary>
     public Requester? By { get; init; }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -21,7 +20,7 @@ public sealed record StandForElection(
     VacancyId Vacancy, NodeName Node, Incarnation Incarnation, TimelineId Timeline, Lsn<ProvenEnd> EndOfWal, Lsn<ReplayEnd> ReplayLsn,
     int FailoverPriority, ImmutableArray<TimelineFork> History) : Command
 {
-    /// <summary>What the agent knows about the past of the data. From feature level <see cref="ClusterStateMachine.DataSafetyLevel"/> on.</summary>
+    /// <summary>What the agent knows about the past of the data. From feature level <see cref="FeatureLevels.DataSafetyLevel"/> on.</summary>
     public DataContinuity Continuity { get; init; }
 
     internal override CommandTag Tag =>

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -33,8 +32,8 @@ public sealed record RegisterPeer(Peer Peer) : Command
 public sealed record RemovePeer(NodeName Node) : Command
 {
     /// <summary>
-    /// The vacancy in which an operator said that no PostgreSQL of the removed nodes runs any more, which <see cref="ClusterStateMachine.WhyNotRemoved"/> may
-    /// ask for; null when nobody did. Of another vacancy it says nothing. From feature level <see cref="ClusterStateMachine.LongMemoryLevel"/> on.
+    /// The vacancy in which an operator said that no PostgreSQL of the removed nodes runs any more, which <see cref="StateMachine.Members.ClusterChecks.WhyNotRemoved"/> may
+    /// ask for; null when nobody did. Of another vacancy it says nothing. From feature level <see cref="FeatureLevels.LongMemoryLevel"/> on.
     /// </summary>
     public VacancyId? Stopped { get; init; }
 

@@ -1,6 +1,4 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -34,7 +32,7 @@ public sealed record ExpireMember(NodeName Node, long LastTouchIndex) : Command
 
 /// <summary>
 /// The node's guard fenced its PostgreSQL; told by the next agent that finds the guard's report. From feature level
-/// <see cref="ClusterStateMachine.FencesReportedLevel"/> on.
+/// <see cref="FeatureLevels.FencesReportedLevel"/> on.
 /// </summary>
 /// <param name="Node">Whose.</param>
 /// <param name="Fence">What it did.</param>
@@ -53,7 +51,7 @@ public sealed record ReportFenced(NodeName Node, FenceFacts Fence) : Command
 }
 
 /// <summary>
-/// Where clients reach a member through a pooler; told when that changes. From feature level <see cref="ClusterStateMachine.ProxyToldLevel"/> on.
+/// Where clients reach a member through a pooler; told when that changes. From feature level <see cref="FeatureLevels.ProxyToldLevel"/> on.
 /// </summary>
 /// <param name="Node">The member.</param>
 /// <param name="Url">The pooler's URL; empty when there is none.</param>
@@ -69,7 +67,7 @@ public sealed record TellProxy(NodeName Node, string Url) : Command
 /// <summary>
 /// Keep no more WAL for a member that has not reported for <c>member_slots_ttl</c>: its slot is dropped on every node, until it reports again. From feature
 /// level
-/// <see cref="ClusterStateMachine.SlotsLevel"/> on.
+/// <see cref="FeatureLevels.SlotsLevel"/> on.
 /// </summary>
 /// <param name="Node">The member.</param>
 /// <param name="LastTouchIndex">Its last report as observed.</param>
@@ -84,7 +82,7 @@ public sealed record ReleaseMemberSlot(NodeName Node, long LastTouchIndex) : Com
 
 /// <summary>
 /// Record what became of a replication slot, because somebody may miss the WAL that it kept. Nothing depends on it. From feature level
-/// <see cref="ClusterStateMachine.SlotsLevel"/> on.
+/// <see cref="FeatureLevels.SlotsLevel"/> on.
 /// </summary>
 /// <param name="Node">The node whose slot it is.</param>
 /// <param name="Slot">Its name.</param>
@@ -100,7 +98,7 @@ public sealed record ReportSlot(NodeName Node, string Slot, SlotFate Fate) : Com
 
 /// <summary>
 /// Claim the turn to remove a data directory and clone it again. One member at a time has the turn. From feature level
-/// <see cref="ClusterStateMachine.DataSafetyLevel"/> on.
+/// <see cref="FeatureLevels.DataSafetyLevel"/> on.
 /// </summary>
 /// <param name="Node">The member.</param>
 /// <param name="Incarnation">The incarnation that it will remove.</param>
@@ -114,7 +112,7 @@ public sealed record ClaimReclone(NodeName Node, Incarnation Incarnation) : Comm
 }
 
 /// <summary>
-/// Record the WAL that a member gave up in a rewind or a re-clone. From feature level <see cref="ClusterStateMachine.DataSafetyLevel"/> on.
+/// Record the WAL that a member gave up in a rewind or a re-clone. From feature level <see cref="FeatureLevels.DataSafetyLevel"/> on.
 /// </summary>
 /// <param name="Node">The member.</param>
 /// <param name="Wal">What it found and saved.</param>

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -40,7 +39,7 @@ public sealed record RequestHandover(
 {
     /// <summary>
     /// Whether a failover may go to a node that misses acknowledged commits (not in the synchronous set). From feature level
-    /// <see cref="ClusterStateMachine.SynchronousLevel"/> on.
+    /// <see cref="FeatureLevels.SynchronousLevel"/> on.
     /// </summary>
     public bool AcceptsDataLoss { get; init; }
 
@@ -107,7 +106,7 @@ public sealed record ClearRestart(NodeName Node, long RequestIndex, string Reaso
 
 /// <summary>
 /// Take a node into maintenance, or fence it; given anew the later order counts. Who ordered it and why comes with the envelope. From feature level
-/// <see cref="ClusterStateMachine.ModesLevel"/> on.
+/// <see cref="FeatureLevels.ModesLevel"/> on.
 /// </summary>
 /// <param name="Node">The node.</param>
 /// <param name="Mode">Which of the two.</param>
@@ -137,7 +136,7 @@ public sealed record EndNodeMode(NodeName Node, NodeMode Mode, long RequestIndex
 
 /// <summary>
 /// Record an operator's request that leaves no trace in the log by itself, as a restart does. Nothing depends on it. From feature level
-/// <see cref="ClusterStateMachine.AuditLevel"/> on.
+/// <see cref="FeatureLevels.AuditLevel"/> on.
 /// </summary>
 /// <param name="Node">The node that was asked.</param>
 /// <param name="Request">Method and path, without the query.</param>

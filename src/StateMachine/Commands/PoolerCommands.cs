@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -8,7 +7,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 
 /// <summary>
 /// Clients are about to wait in their poolers, because the primary stops for a switchover. From feature level
-/// <see cref="ClusterStateMachine.ClientsHeldLevel"/> on.
+/// <see cref="FeatureLevels.ClientsHeldLevel"/> on.
 /// </summary>
 /// <param name="Node">The primary.</param>
 /// <param name="RequestIndex">The switchover.</param>

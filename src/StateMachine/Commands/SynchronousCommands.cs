@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Commands;
@@ -15,7 +13,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 /// <param name="Quorum">Quorum number.</param>
 public sealed record SetSyncState(Epoch Epoch, long ExpectedVersion, NodeName? Leader, ImmutableArray<SyncMember> Standbys, int Quorum) : Command
 {
-    /// <summary>Why standbys leave the set, for its history. From feature level <see cref="ClusterStateMachine.SyncReasonsLevel"/> on.</summary>
+    /// <summary>Why standbys leave the set, for its history. From feature level <see cref="FeatureLevels.SyncReasonsLevel"/> on.</summary>
     public ImmutableArray<SyncDeparture> Departures { get; init; } = [];
 
     /// <summary>Equal when the set is: an equal proposal that is under way is not made twice.</summary>
@@ -48,7 +46,7 @@ public sealed record SetSyncState(Epoch Epoch, long ExpectedVersion, NodeName? L
 
 /// <summary>
 /// Commits wait because no standby is there and strict mode forbids to go on; or they do so no more. From feature level
-/// <see cref="ClusterStateMachine.SyncReasonsLevel"/> on.
+/// <see cref="FeatureLevels.SyncReasonsLevel"/> on.
 /// </summary>
 /// <param name="Epoch">The leadership.</param>
 /// <param name="IsBlocked">Whether they wait.</param>
@@ -69,7 +67,7 @@ public sealed record ReportBlocked(Epoch Epoch, bool IsBlocked) : Command
 /// <summary>
 /// A synchronous standby that finds the primary gone has disconnected from it, and does not connect again before this is withdrawn; or it withdraws that. From
 /// feature level
-/// <see cref="ClusterStateMachine.PledgesLevel"/> on.
+/// <see cref="FeatureLevels.PledgesLevel"/> on.
 /// </summary>
 /// <param name="Epoch">The leadership.</param>
 /// <param name="Node">The standby.</param>

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Configuration;
 
@@ -53,7 +51,7 @@ public sealed record DynamicConfiguration
     /// </summary>
     public long RenewalIntervalMs => Math.Min(
         LeaseTimings.RenewalIntervalMs(TtlMs, LoopWaitMs, RetryTimeoutMs),
-        SynchronousFastFailover && SynchronousMode is not SynchronousMode.Off ? PledgeRules.RenewalMs : long.MaxValue);
+        SynchronousFastFailover && SynchronousMode is not SynchronousMode.Off ? Limits.PledgeRenewalMs : long.MaxValue);
 
     /// <summary>A replica further behind may not be elected.</summary>
     public long MaximumLagOnFailover { get; private init; } = DynamicConfigurationSchema.DefaultMaximumLagOnFailover;
@@ -133,7 +131,7 @@ public sealed record DynamicConfiguration
     /// <param name="json">The configuration.</param>
     /// <param name="featureLevel">The feature level by which it is judged: lower ones refuse timings that higher ones fit.</param>
     public static (DynamicConfiguration? Configuration, IReadOnlyList<ConfigurationProblem> Problems) Parse(
-        string json, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
+        string json, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         var problems = new List<ConfigurationProblem>();
         var document = SettingJson.ParseObject(json, problems);
@@ -142,12 +140,12 @@ public sealed record DynamicConfiguration
 
     /// <summary>As <see cref="Parse(string, int)"/> for a tree that was read already (<c>bootstrap.dcs</c> with its lines).</summary>
     public static (DynamicConfiguration? Configuration, IReadOnlyList<ConfigurationProblem> Problems) Parse(SettingMap document) =>
-        Parse(document, [], ClusterStateMachine.SupportedFeatureLevel);
+        Parse(document, [], FeatureLevels.SupportedFeatureLevel);
 
     /// <summary>All problems of a configuration; empty when it may be used.</summary>
     /// <param name="json">The configuration.</param>
     /// <param name="featureLevel">As of <see cref="Parse(string, int)"/>.</param>
-    public static IReadOnlyList<ConfigurationProblem> Validate(string json, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
+    public static IReadOnlyList<ConfigurationProblem> Validate(string json, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         var problems = new List<ConfigurationProblem>();
         if (SettingJson.ParseObject(json, problems) is { } document) Check(document, problems, featureLevel);
@@ -166,7 +164,7 @@ public sealed record DynamicConfiguration
     /// <summary>
     /// The document after <c>PATCH /config</c>: maps merge, null removes. Both must be JSON objects; <c>null</c> when one is not.
     /// </summary>
-    public static string? Patch(string current, string patch, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
+    public static string? Patch(string current, string patch, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         var ignored = new List<ConfigurationProblem>();
         return SettingJson.ParseObject(current, ignored) is { } old && SettingJson.ParseObject(patch, ignored) is { } change
@@ -185,7 +183,7 @@ public sealed record DynamicConfiguration
     {
         // Below that level the stored outcome of a refused command lists every problem.
         new SettingValidator(DynamicConfigurationSchema.Root, SettingPlaces.Dynamic, problems)
-        { FindsAll = featureLevel < ClusterStateMachine.GroundsLevel }.Validate(document);
+        { FindsAll = featureLevel < FeatureLevels.GroundsLevel }.Validate(document);
         DynamicConfigurationRules.Check(document, problems, featureLevel: featureLevel);
     }
 

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Configuration;
 
@@ -15,18 +13,18 @@ public static partial class DynamicConfigurationRules
     /// <param name="problems">Where problems are added.</param>
     /// <param name="featureLevel">The feature level by which it is judged: lower ones refuse timings that higher ones fit.</param>
     public static void Check(
-        SettingMap document, ICollection<ConfigurationProblem> problems, int featureLevel = ClusterStateMachine.SupportedFeatureLevel)
+        SettingMap document, ICollection<ConfigurationProblem> problems, int featureLevel = FeatureLevels.SupportedFeatureLevel)
     {
         CheckTimings(document, problems, featureLevel);
         CheckSlots(document, problems, featureLevel);
         CheckWalKeepSize(document, problems);
         // Earlier versions refuse the key, also with an empty value, and every member must come to the same result.
-        if (featureLevel < StallRules.Level && document.Entries.Any(static entry => entry.Key == "primary_stall_timeout"))
+        if (featureLevel < FeatureLevels.StallsLevel && document.Entries.Any(static entry => entry.Key == "primary_stall_timeout"))
         {
-            problems.Add(new("primary_stall_timeout", $"needs feature level {StallRules.Level}: upgrade all members first",
+            problems.Add(new("primary_stall_timeout", $"needs feature level {FeatureLevels.StallsLevel}: upgrade all members first",
                 ConfigurationProblemKind.UnknownKey, 0, null));
         }
-        if (featureLevel >= ClusterStateMachine.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
+        if (featureLevel >= FeatureLevels.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
     }
 
     /// <summary>What PostgreSQL would get wrong: a standby with such a setting does not start.</summary>
@@ -139,14 +137,14 @@ public static partial class DynamicConfigurationRules
     private static void CheckTimings(SettingMap document, ICollection<ConfigurationProblem> problems, int featureLevel)
     {
         var blamed = new[] { "ttl", "loop_wait", "retry_timeout" };
-        if (featureLevel < ClusterStateMachine.ShortTimingsRaisedLevel) CheckShortest(document, problems);
+        if (featureLevel < FeatureLevels.ShortTimingsRaisedLevel) CheckShortest(document, problems);
         if (problems.Any(p => blamed.Contains(p.Path, StringComparer.Ordinal)))
         {
             return; // A value that is wrong by itself was named; what it would do to the others means nothing.
         }
 
         var (ttl, loopWait, retry) = DynamicConfiguration.WrittenTimingsOf(document);
-        var conflict = featureLevel >= ClusterStateMachine.TimingsFittedLevel && LeaseTimings.Fit(ttl, loopWait, retry) is not null
+        var conflict = featureLevel >= FeatureLevels.TimingsFittedLevel && LeaseTimings.Fit(ttl, loopWait, retry) is not null
             ? null
             : LeaseTimings.Conflict(ttl, loopWait, retry);
         if (conflict is not null)
@@ -175,7 +173,7 @@ public static partial class DynamicConfigurationRules
 
     private static void CheckSlots(SettingMap document, ICollection<ConfigurationProblem> problems, int featureLevel)
     {
-        bool knowsShortForm = featureLevel >= ClusterStateMachine.SlotsLevel;
+        bool knowsShortForm = featureLevel >= FeatureLevels.SlotsLevel;
         foreach (var section in SlotSections.Reverse())
         {
             foreach (var slot in document.Section(section).Entries)

@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Configuration;
 
@@ -45,7 +45,7 @@ public static class LogicalSlotRules
     private static string? WhyNot(SettingMap whole) =>
         !IsWalLogical(whole) ? $"a logical slot needs {WalLevel}: logical, and PostgreSQL must be restarted after that change"
         : !AreSlotsUsed(whole) ? $"a logical slot needs {UseSlots}: true"
-        : SlotsIn(whole).Count() > SlotPositions.Capacity ? $"a cluster keeps at most {SlotPositions.Capacity} logical slots: remove another logical slot first"
+        : SlotsIn(whole).Count() > Limits.SlotPositionCapacity ? $"a cluster keeps at most {Limits.SlotPositionCapacity} logical slots: remove another logical slot first"
         : null;
 
     private static IEnumerable<string> SlotsIn(SettingMap document) =>

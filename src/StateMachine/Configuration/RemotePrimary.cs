@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Configuration;

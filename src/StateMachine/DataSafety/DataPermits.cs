@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -76,7 +75,7 @@ public static class DataPermits
         if (canRewind && !traits.UsePgRewind && !mayRemove)
             return new DataVerdict.Kept("use_pg_rewind and remove_data_directory_on_diverged_timelines are both off");
         // Below this feature level the log cannot keep two members from removing their data at the same time.
-        if (!isExplained || !mayRemove || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel) return Grant(DataTreatment.SetAside);
+        if (!isExplained || !mayRemove || view.State.FeatureLevel < FeatureLevels.DataSafetyLevel) return Grant(DataTreatment.SetAside);
         NodeName? holder = view.State.Recloning?.Name;
         // The turn of a member that stops reporting ends, and a member that is cut off from the group does not learn of that.
         bool hasTurn = holder == view.Self && view.NowMs - view.ReportedAtMs < view.State.Settings.TtlMs / 2;

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -76,11 +76,11 @@ public static class RestoreRules
             return $"the restored data is on timeline {data.Timeline}, but the cluster has since reached timeline {led.Promotion.Timeline}; run the restore "
                 + "again";
         TimelineFork fork = data.History[^1];
-        if (ClusterStateMachine.PromotionProblem(state, new(led.Lease.Epoch, self, data.Timeline, fork.Timeline, fork.SwitchLsn)) is not { } problem)
+        if (ClusterChecks.PromotionProblem(state, new(led.Lease.Epoch, self, data.Timeline, fork.Timeline, fork.SwitchLsn)) is not { } problem)
             return null;
         if (fork.Timeline >= led.Promotion.Timeline) return problem.Sentence;
         string branch = $"the restored data branches off timeline {fork.Timeline}";
-        return state.FeatureLevel < ClusterStateMachine.AncestorRestoreLevel
+        return state.FeatureLevel < FeatureLevels.AncestorRestoreLevel
             ? $"{branch}, and the cluster is on timeline {led.Promotion.Timeline}. Some members run a version that cannot return to an earlier timeline: "
                 + "upgrade all members, then accept the data again"
             : $"{branch}, which is not an ancestor of the cluster's timeline {led.Promotion.Timeline}. Copy what you need with pg_dump, or restore into a new cluster "

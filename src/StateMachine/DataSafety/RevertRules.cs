@@ -1,5 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -46,7 +44,7 @@ public static class RevertRules
     internal static WalPosition? Flushed(NodeView view, ServerView server)
     {
         ClusterState state = view.State;
-        if (state.FeatureLevel < ClusterStateMachine.DataSafetyLevel || view.Data is not PresentData data || state.LatestPromotion is not { } latest
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || view.Data is not PresentData data || state.LatestPromotion is not { } latest
             || data.SystemIdentifier != state.SystemIdentifier) return null;
         return server switch
         {

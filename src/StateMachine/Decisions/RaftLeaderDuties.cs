@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Members;
@@ -52,7 +51,7 @@ public static class RaftLeaderDuties
                 if (order.IsOver(unixNowMs)) duties = duties.Add(new(new EndNodeMode(member.Name, mode, order.RequestIndex, true), "coordinator.end-mode"));
         }
         if (MayRaiseFeatureLevel(state))
-            duties = duties.Add(new(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel), "coordinator.raise-feature-level"));
+            duties = duties.Add(new(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel), "coordinator.raise-feature-level"));
         return duties;
     }
 
@@ -66,7 +65,7 @@ public static class RaftLeaderDuties
 
     /// <summary>Whether WAL was kept for an absent member for long enough, by this node's own clock.</summary>
     private static bool IsSlotDue(ClusterState state, Member member, long absentMs) =>
-        member is { Presence: MemberPresence.Silent, IsSlotReleased: false, IsSetAside: false } && state.FeatureLevel >= ClusterStateMachine.SlotsLevel
+        member is { Presence: MemberPresence.Silent, IsSlotReleased: false, IsSetAside: false } && state.FeatureLevel >= FeatureLevels.SlotsLevel
             && state.Settings.Postgresql.UseSlots
         && absentMs >= state.Settings.MemberSlotsTtlMs;
 
@@ -76,11 +75,11 @@ public static class RaftLeaderDuties
     /// </summary>
     private static bool MayRaiseFeatureLevel(ClusterState state)
     {
-        if (state.FeatureLevel >= ClusterStateMachine.SupportedFeatureLevel || state.Leadership is not Led) return false;
+        if (state.FeatureLevel >= FeatureLevels.SupportedFeatureLevel || state.Leadership is not Led) return false;
         foreach (Peer peer in state.Peers.Values)
         {
             if (peer.Kind != PeerKind.Data) continue;
-            if (!state.Members.TryGetValue(peer.Name, out Member? member) || member.Report.FeatureLevel < ClusterStateMachine.SupportedFeatureLevel)
+            if (!state.Members.TryGetValue(peer.Name, out Member? member) || member.Report.FeatureLevel < FeatureLevels.SupportedFeatureLevel)
                 return false;
         }
         return true;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Bootstrap;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
@@ -57,7 +56,7 @@ public static class RoutineProposals
     {
         if (!view.State.Peers.TryGetValue(view.Self, out Peer? peer) || peer.Kind != PeerKind.Data) return null;
         // Earlier versions cannot read a report with problem codes.
-        if (view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel && !view.Report.Problems.IsEmpty)
+        if (view.State.FeatureLevel < FeatureLevels.DataSafetyLevel && !view.Report.Problems.IsEmpty)
             view = view with { Report = view.Report with { Problems = default } };
         DynamicConfiguration settings = view.State.Settings;
         view.State.Members.TryGetValue(view.Self, out Member? known);
@@ -77,14 +76,14 @@ public static class RoutineProposals
 
     /// <summary>The report of what the guard did, or null. It is made again until the history has it.</summary>
     public static ReportFenced? Fenced(NodeView view) =>
-        view.Fenced is { } fence && view.StateIsCurrent && view.State.FeatureLevel >= ClusterStateMachine.FencesReportedLevel
+        view.Fenced is { } fence && view.StateIsCurrent && view.State.FeatureLevel >= FeatureLevels.FencesReportedLevel
         && view.State.Peers.ContainsKey(view.Self) && !view.State.RecordsFence(view.Self, fence.AtUnixMs)
             ? new(view.Self, fence)
             : null;
 
     /// <summary>What the cluster is to know of the pooler in front of this node, or null when it does.</summary>
     public static TellProxy? Proxy(NodeView view) =>
-        view.StateIsCurrent && view.State.FeatureLevel >= ClusterStateMachine.ProxyToldLevel
+        view.StateIsCurrent && view.State.FeatureLevel >= FeatureLevels.ProxyToldLevel
         && view.State.Members.TryGetValue(view.Self, out Member? self) && (self.ProxyUrl ?? "") != view.Traits.ProxyUrl
             ? new(view.Self, view.Traits.ProxyUrl)
             : null;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Effects;
@@ -15,7 +14,7 @@ public enum DataTreatment
 }
 
 /// <summary>
-/// Permission to rewind, remove or rename a data directory. Only <see cref="DataPermits.Judge"/> creates one, and every function that does such a thing takes
+/// Permission to rewind, remove or rename a data directory. Only <see cref="DataSafety.DataPermits.Judge"/> creates one, and every function that does such a thing takes
 /// one as an argument.
 /// </summary>
 public sealed class DataPermit

@@ -1,9 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Effects;
@@ -30,10 +27,10 @@ public sealed record GiveAway(ReleaseLeader Command) : Effect;
 
 /// <summary>
 /// Propose to complete an initialization beside an instance that runs. It may be accepted, and the lease that it grants expire, without this node hearing of
-/// either: before it is sent everybody who fences knows until when the instance may write (<see cref="LeaseKeeper.Adopt"/>), or it is not sent.
+/// either: before it is sent everybody who fences knows until when the instance may write (<see cref="StateMachine.Memory.LeaseKeeper.Adopt"/>), or it is not sent.
 /// </summary>
 /// <param name="Completion">The command.</param>
-/// <param name="Claim">The claim as an epoch, see <see cref="LeaseKeeper.EpochOf"/>.</param>
+/// <param name="Claim">The claim as an epoch, see <see cref="StateMachine.Memory.LeaseKeeper.EpochOf"/>.</param>
 /// <param name="TtlMs">The ttl of the lease that it grants, in milliseconds.</param>
 public sealed record ProposeAdoption(CompleteInitialization Completion, Epoch Claim, long TtlMs) : Effect;
 
@@ -62,12 +59,12 @@ public sealed record RequestCheckpoint : Effect;
 public sealed record RequestFastShutdown : Effect;
 
 /// <summary>
-/// Ask the primary outside of the cluster for its timeline and history, beside everything else; <see cref="NodeView.Remote"/> has the answer.
+/// Ask the primary outside of the cluster for its timeline and history, beside everything else; <see cref="StateMachine.Memory.NodeView.Remote"/> has the answer.
 /// </summary>
 public sealed record LookAtRemote : Effect;
 
 /// <summary>
-/// Set for whom PostgreSQL lets commits wait, beside everything else; it is told by <see cref="NamesSet"/> how that ended. It succeeded only when every
+/// Set for whom PostgreSQL lets commits wait, beside everything else; it is told by <see cref="StateMachine.Memory.NamesSet"/> how that ended. It succeeded only when every
 /// process of PostgreSQL has the names.
 /// </summary>
 /// <param name="Names">The names; null for what the user configured.</param>
@@ -81,18 +78,18 @@ public sealed record ForgetFence(FenceFacts Report) : Effect;
 /// <param name="Wal">The summary.</param>
 public sealed record ForgetDiscarded(DiscardedWal Wal) : Effect;
 
-/// <summary>Write a checkpoint, and ask every pooler whether it takes orders, beside everything else; <see cref="NodeView.Poolers"/> has the answers.</summary>
+/// <summary>Write a checkpoint, and ask every pooler whether it takes orders, beside everything else; <see cref="StateMachine.Memory.NodeView.Poolers"/> has the answers.</summary>
 /// <param name="RequestIndex">The switchover that it is for.</param>
 public sealed record PreparePoolers(long RequestIndex) : Effect;
 
 /// <summary>
-/// Have clients end their transactions and wait. Those that were told to wait and cannot all are let go on at once; <see cref="NodeView.Poolers"/> has what
+/// Have clients end their transactions and wait. Those that were told to wait and cannot all are let go on at once; <see cref="StateMachine.Memory.NodeView.Poolers"/> has what
 /// came of it.
 /// </summary>
 /// <param name="Hold">The order.</param>
 public sealed record PausePoolers(ClientHold Hold) : Effect;
 
-/// <summary>Let the clients of some poolers go on, as soon as a primary answers where they look for it; <see cref="NodeView.Poolers"/> has who did.</summary>
+/// <summary>Let the clients of some poolers go on, as soon as a primary answers where they look for it; <see cref="StateMachine.Memory.NodeView.Poolers"/> has who did.</summary>
 /// <param name="Hold">The order by which they wait.</param>
 /// <param name="Poolers">The poolers.</param>
 public sealed record ResumePoolers(ClientHold Hold, ImmutableArray<string> Poolers) : Effect;

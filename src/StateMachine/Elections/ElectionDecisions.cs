@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
@@ -137,7 +136,7 @@ internal static class ElectionDecisions
 
     private static DataContinuity ContinuityOf(NodeView view) =>
         view.MissingWal is not null ? DataContinuity.Reverted
-        : view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel ? DataContinuity.Continuous
+        : view.State.FeatureLevel < FeatureLevels.DataSafetyLevel ? DataContinuity.Continuous
         : RevertRules.LacksOwnPromotion(view) ? DataContinuity.Refilled
         : view.HasStreamedSinceStart ? DataContinuity.Continuous
         : DataContinuity.Restarted;

@@ -59,7 +59,7 @@ internal static class ElectionTimeouts
     /// nothing, because its files may have been replaced by a snapshot. Lower feature levels do not record restarts.
     /// </summary>
     private static bool IsProvenSynchronous(ClusterState state, Vacancy vacancy, Stand winner) =>
-        state is { FeatureLevel: >= ClusterStateMachine.DataSafetyLevel, Handover: not { AcceptsDataLoss: true } }
+        state is { FeatureLevel: >= FeatureLevels.DataSafetyLevel, Handover: not { AcceptsDataLoss: true } }
         && state.Sync.Contains(winner.Node, winner.Incarnation)
         && vacancy.Stands.Values.All(stand => stand.Continuity == DataContinuity.Continuous || !state.Sync.Contains(stand.Node, stand.Incarnation));
 

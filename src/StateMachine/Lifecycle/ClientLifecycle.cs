@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Lifecycle;
 
@@ -49,9 +49,9 @@ public static class ClientLifecycle
         {
             [ClientTrigger.Hold] =
             [
-                Guard.For<HoldClients>("the feature level supports pausing poolers", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.ClientsHeldLevel
+                Guard.For<HoldClients>("the feature level supports pausing poolers", static (asked, _) => asked.State.FeatureLevel >= FeatureLevels.ClientsHeldLevel
                     ? null
-                    : new(OutcomeCode.FeatureLevel, Why.HoldsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.ClientsHeldLevel))),
+                    : new(OutcomeCode.FeatureLevel, Why.HoldsLater.Of(asked.State.FeatureLevel, FeatureLevels.ClientsHeldLevel))),
                 Guard.For<HoldClients>("the primary sent the command", static (asked, c) =>
                     asked.State.Leadership is Led led && led.Lease.Holder == c.Node ? null : new(OutcomeCode.NotHolder, Why.NotPrimary.Of(c.Node))),
                 Guard.For<HoldClients>("the switchover or the primary's restart is in progress", static (asked, c) =>
@@ -69,7 +69,7 @@ public static class ClientLifecycle
         static (_, asked) => ClusterLifecycle.Illegal(asked));
 
     private static Guard IsHeld => Guard.For<ReportResumed>("the pooler is recorded as paused", static (asked, c) =>
-        asked.State.HeldClients is { } hold && hold.Index == c.HoldIndex && hold.Poolers.Contains(ApplyContext.Brief(c.Pooler))
+        asked.State.HeldClients is { } hold && hold.Index == c.HoldIndex && hold.Poolers.Contains(Limits.Brief(c.Pooler))
             ? null
             : new(OutcomeCode.RequestConflict, Why.NotHeld.Of(c.Pooler, c.HoldIndex)));
 

@@ -1,9 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Lifecycle;
@@ -39,7 +38,7 @@ internal static class ClusterGuards
             Leased<ReportPromoted>("the cluster is not a standby cluster", static (asked, _, c) =>
                 asked.State.IsStandbyCluster ? new(OutcomeCode.RequestConflict, Why.FollowsAnother.Of(c.Node)) : null),
             Leased<ReportPromoted>("the new timeline continues the recorded timeline history", static (asked, _, c) =>
-                ClusterStateMachine.PromotionProblem(asked.State, c) is { } problem ? new(OutcomeCode.Invalid, problem) : null),
+                ClusterChecks.PromotionProblem(asked.State, c) is { } problem ? new(OutcomeCode.Invalid, problem) : null),
             Leased<ReportPromoted>("the leader has renewed the lease since its election", static (_, lease, c) =>
                 lease.OwnRenewal ? null : new(OutcomeCode.NotReady, Why.MayNotWriteYet.Of(c.Node, c.Epoch))),
         ],
@@ -127,23 +126,23 @@ internal static class ClusterGuards
         Leased<PledgeDetached>("the leader has sent no heartbeat in the meantime", static (_, lease, c) => lease.LastSignIndex == c.LastSignIndex
             ? null
             : new(OutcomeCode.LeaseRenewed, Why.SignOfLife.Of(lease.Holder, lease.LastSignIndex, c.LastSignIndex))),
-        Leased<PledgeDetached>("the feature level supports detach confirmations", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.PledgesLevel
+        Leased<PledgeDetached>("the feature level supports detach confirmations", static (asked, _, _) => asked.State.FeatureLevel >= FeatureLevels.PledgesLevel
             ? null
-            : new(OutcomeCode.FeatureLevel, Why.PledgesLater.Of(asked.State.FeatureLevel, ClusterStateMachine.PledgesLevel))),
+            : new(OutcomeCode.FeatureLevel, Why.PledgesLater.Of(asked.State.FeatureLevel, FeatureLevels.PledgesLevel))),
     ];
 
     private static ImmutableArray<Guard> Blocks =>
     [
         InForce<ReportBlocked>(static c => c.Epoch),
-        Leased<ReportBlocked>("the feature level supports reports of blocked commits", static (asked, _, _) => asked.State.FeatureLevel >= ClusterStateMachine.SyncReasonsLevel
+        Leased<ReportBlocked>("the feature level supports reports of blocked commits", static (asked, _, _) => asked.State.FeatureLevel >= FeatureLevels.SyncReasonsLevel
             ? null
-            : new(OutcomeCode.FeatureLevel, Why.BlocksLater.Of(asked.State.FeatureLevel, ClusterStateMachine.SyncReasonsLevel))),
+            : new(OutcomeCode.FeatureLevel, Why.BlocksLater.Of(asked.State.FeatureLevel, FeatureLevels.SyncReasonsLevel))),
     ];
 
     private static ImmutableArray<Guard> Detached =>
     [
         Promoted<PledgeDetached>("synchronous fast failover is possible", static (asked, _, _) =>
-            PledgeRules.ArePossible(asked.State) ? null : new(OutcomeCode.RequestConflict, Why.PledgesOff.Of())),
+            ClusterChecks.ArePossible(asked.State) ? null : new(OutcomeCode.RequestConflict, Why.PledgesOff.Of())),
         Promoted<PledgeDetached>("the standby is in the synchronous set", static (asked, led, c) =>
             asked.State.Sync.Contains(c.Node, c.Incarnation) ? null : new(OutcomeCode.NotReady, Why.PledgeOutsideSet.Of(c.Node, led.Lease.Holder))),
         Promoted<PledgeDetached>("the standby's agent has not restarted and reported since it sent the command", static (asked, _, c) =>

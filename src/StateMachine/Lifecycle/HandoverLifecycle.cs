@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Lifecycle;
 
@@ -64,7 +64,7 @@ public static class HandoverLifecycle
                 .. Requests,
                 For("no other request is in progress, unless the cluster has no leader", static (state, _) =>
                     state.Handover is { ScheduledAtUnixMs: null } pending
-                        && (state.Leader is not null || state.FeatureLevel < ClusterStateMachine.LongMemoryLevel)
+                        && (state.Leader is not null || state.FeatureLevel < FeatureLevels.LongMemoryLevel)
                         ? UnderWay(pending)
                         : null),
             ],

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -77,7 +76,7 @@ public static class InitializationLifecycle
         Claimed<CompleteInitialization>("the data has a system identifier", static (_, _, c) =>
             c.SystemIdentifier == 0 ? new(OutcomeCode.Invalid, Why.NoSystemIdentifier.Of()) : null),
         Claimed<CompleteInitialization>("the initial dynamic configuration is valid", static (asked, _, c) =>
-            ClusterStateMachine.ConfigProblem(asked.State, c.ConfigJson, ClusterStateMachine.FirstConfigurationLevel(asked.State)) is { } problem
+            ClusterChecks.ConfigProblem(asked.State, c.ConfigJson, ClusterChecks.FirstConfigurationLevel(asked.State)) is { } problem
                 ? new(OutcomeCode.InvalidConfiguration, problem)
                 : null),
     ];
@@ -102,7 +101,7 @@ public static class InitializationLifecycle
     /// </summary>
     private static int NoMoreExpected(ClusterState state, ClaimInitialization c)
     {
-        if (ClusterStateMachine.FirstConfigurationLevel(state) < ClusterStateMachine.LongMemoryLevel) return 0;
+        if (ClusterChecks.FirstConfigurationLevel(state) < FeatureLevels.LongMemoryLevel) return 0;
         // Without a cluster only its removal writes this.
         if (state.FailsafeVersion > 0) return c.ExpectedPeers;
         return state.Events.Select(static record => record.Event).OfType<PeerRemoved>().Select(static removed => removed.Node).Distinct()

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
 using Stateless;
 
 namespace Patroni.Raft.StateMachine.Lifecycle;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -48,9 +47,9 @@ public static class MemberLifecycle
         [MemberTrigger.ReleaseSlot] =
         [
             .. Unheard<ReleaseMemberSlot>(static c => (c.Node, c.LastTouchIndex)),
-            Guard.For<ReleaseMemberSlot>("the feature level supports releasing member slots", static (asked, _) => asked.State.FeatureLevel >= ClusterStateMachine.SlotsLevel
+            Guard.For<ReleaseMemberSlot>("the feature level supports releasing member slots", static (asked, _) => asked.State.FeatureLevel >= FeatureLevels.SlotsLevel
                 ? null
-                : new(OutcomeCode.FeatureLevel, Why.SlotsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.SlotsLevel))),
+                : new(OutcomeCode.FeatureLevel, Why.SlotsLater.Of(asked.State.FeatureLevel, FeatureLevels.SlotsLevel))),
             Guard.For<ReleaseMemberSlot>("the member is neither manually fenced nor in node maintenance", static (asked, c) =>
                 asked.State.Members.GetValueOrDefault(c.Node) is { Presence: MemberPresence.Silent, IsSetAside: true }
                     ? new(OutcomeCode.RequestConflict, Why.SlotIsKept.Of(c.Node))

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -80,8 +79,8 @@ public static class ModeLifecycle
     {
         NodeName? node = asked.Command switch { SetNodeMode c => c.Node, EndNodeMode c => c.Node, _ => null };
         return node is not { } named ? null
-            : asked.State.FeatureLevel < ClusterStateMachine.ModesLevel
-                ? new(OutcomeCode.FeatureLevel, Why.ModesLater.Of(asked.State.FeatureLevel, ClusterStateMachine.ModesLevel))
+            : asked.State.FeatureLevel < FeatureLevels.ModesLevel
+                ? new(OutcomeCode.FeatureLevel, Why.ModesLater.Of(asked.State.FeatureLevel, FeatureLevels.ModesLevel))
             : asked.State.Members.ContainsKey(named) ? null
             : new(OutcomeCode.UnknownNode, Why.UnknownMember.Of(named));
     });

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
@@ -57,14 +56,14 @@ public static class PeerLifecycle
                 Guard.For<RemovePeer>("an operator's confirmation that PostgreSQL is stopped refers to the open leader election", static (asked, c) =>
                 {
                     if (c.Stopped is not { } named) return null;
-                    if (asked.State.FeatureLevel < ClusterStateMachine.LongMemoryLevel)
-                        return new(OutcomeCode.FeatureLevel, Why.RemovalsLater.Of(asked.State.FeatureLevel, ClusterStateMachine.LongMemoryLevel));
+                    if (asked.State.FeatureLevel < FeatureLevels.LongMemoryLevel)
+                        return new(OutcomeCode.FeatureLevel, Why.RemovalsLater.Of(asked.State.FeatureLevel, FeatureLevels.LongMemoryLevel));
                     // Somebody led since, and may write again.
                     VacancyId open = asked.State.Vacancy?.Id ?? default;
                     return open == named ? null : new(OutcomeCode.StaleVacancy, Why.OtherVacancy.Of(open, named));
                 }),
                 Guard.For<RemovePeer>("the voter is not the leader, is not initializing the cluster, and is not the last member of a failsafe topology whose primary may still accept writes",
-                    static (asked, c) => ClusterStateMachine.WhyNotRemoved(asked.State, c.Node, c.Stopped is not null)),
+                    static (asked, c) => ClusterChecks.WhyNotRemoved(asked.State, c.Node, c.Stopped is not null)),
             ],
         },
         static (_, asked) => ClusterLifecycle.Illegal(asked));

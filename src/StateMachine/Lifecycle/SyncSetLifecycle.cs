@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Lifecycle;
@@ -45,7 +43,7 @@ public enum SyncSetTrigger
 }
 
 /// <summary>
-/// The lifecycle of the synchronous set as one table. What the next change of it may be is for <see cref="SyncPlan"/> to say, on the primary.
+/// The lifecycle of the synchronous set as one table. What the next change of it may be is for <see cref="Synchronous.SyncPlan"/> to say, on the primary.
 /// </summary>
 public static class SyncSetLifecycle
 {
@@ -88,7 +86,7 @@ public static class SyncSetLifecycle
         // The names in PostgreSQL were chosen by what the present life of the holder's agent knows: what an earlier one left on its way must not change the
         // set behind its back.
         ClusterGuards.Leased<SetSyncState>("the leader's current agent process sent the command", static (asked, lease, _) =>
-            asked.State.FeatureLevel >= ClusterStateMachine.SynchronousLevel && lease.RenewedBy.Proposer != asked.Id.Proposer
+            asked.State.FeatureLevel >= FeatureLevels.SynchronousLevel && lease.RenewedBy.Proposer != asked.Id.Proposer
                 ? new(OutcomeCode.LeaseRenewed, Why.RestartedSinceSet.Of(lease.Holder, lease.LastRenewalIndex))
                 : null),
         ClusterGuards.Leased<SetSyncState>("the leader has reported its data directory", static (asked, lease, c) =>

@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -32,11 +31,6 @@ public sealed record Asked(ClusterState State, Command Command, CommandId Id = d
     /// <summary>Whether the same process already got a newer proposal of this kind through: a delayed one that was overtaken must not undo it.</summary>
     internal bool IsOvertakenBy(CommandId newest) => Id.Proposer == newest.Proposer && Id.Sequence < newest.Sequence;
 }
-
-/// <summary>Why a lifecycle does not move.</summary>
-/// <param name="Code">The rule that refused.</param>
-/// <param name="Why">With the numbers that decided.</param>
-public sealed record Refusal(OutcomeCode Code, Grounds Why);
 
 /// <summary>A condition of a trigger.</summary>
 /// <param name="Condition">What must hold, for the documentation.</param>

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -36,7 +35,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The addresses that follow the primary and are up at the node; null when none is.</summary>
     public string? Vip { get; init; }
 
-    /// <summary>Whether a change feed would end, or lack changes, if the node led now (<see cref="FeedSlots.AreUnready"/>).</summary>
+    /// <summary>Whether a change feed would end, or lack changes, if the node led now (<see cref="StateMachine.Slots.FeedSlots.AreUnready"/>).</summary>
     public bool HasUnreadyFeeds { get; init; }
 
     /// <summary>0 when <c>nosync</c> is true; else <c>sync_priority</c>, 1 by default.</summary>

@@ -1,9 +1,5 @@
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Members;
@@ -53,7 +49,7 @@ public static class NonVoterRules
 
     /// <summary>Whether a voter that wants to give up its vote can leave the synchronous set to other standbys.</summary>
     public static bool HasSynchronousSubstitutes(ClusterState state, NodeName node) =>
-        state.Members.Values.Count(member => member.Name != node && member.Name != state.Leader && SyncPolicy.WhyUnable(member) is null)
+        state.Members.Values.Count(member => member.Name != node && member.Name != state.Leader && Fitness.WhyUnable(member) is null)
             >= state.Settings.SynchronousNodeCount;
 
     /// <summary>Why a member cannot be promoted because it has no vote, or null.</summary>
@@ -81,12 +77,4 @@ public static class NonVoterRules
     /// <param name="isDisconnected">Whether the member is a non-voter that has not asked for the Raft log for a <c>ttl</c>.</param>
     internal static long AbsenceMs(ClusterState state, Member member, bool isDisconnected) =>
         state.IsNonVoter(member.Name) && !isDisconnected ? (IdleTtls + 1) * state.Settings.TtlMs : state.Settings.TtlMs;
-
-    /// <summary>Whether non-voters must receive an entry without delay. Routine entries are sent in batches.</summary>
-    public static bool IsUrgent(Command command, ApplyResult result) => command switch
-    {
-        TouchMember touch => !result.Events.IsEmpty && !result.State.IsNonVoter(touch.Node),
-        RenewLeader renewal => result.State.IsNonVoter(renewal.Node),
-        _ => true,
-    };
 }

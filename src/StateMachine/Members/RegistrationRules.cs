@@ -1,7 +1,6 @@
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Members;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -23,7 +22,11 @@ public sealed record ClientWatch(long Index, long HeldAtMs, long? OverAtMs)
     public ClientWatch Observe(ClusterState state, long nowMs)
     {
         if (state.HeldClients is not { } hold) return Index == 0 ? this : None with { Former = Former, WentOnAtMs = nowMs };
-        bool isKnown = hold.Index == Index, isOver = ClientRules.IsOver(state);
+        bool isKnown = hold.Index == Index, isOver = IsOver(state);
         return isKnown && isOver == OverAtMs is not null ? this : new(hold.Index, isKnown ? HeldAtMs : nowMs, isOver ? nowMs : null) { Former = hold.Node };
     }
+
+    /// <summary>Whether there is a primary to go on with, as far as the log tells.</summary>
+    public static bool IsOver(ClusterState state) =>
+        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || !state.InterruptsPrimary(hold.RequestIndex));
 }

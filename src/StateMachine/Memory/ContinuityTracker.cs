@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -27,7 +26,7 @@ public sealed record ContinuityTracker(bool HasStreamed, bool HasRunAsPrimary, l
     public (NodeName First, long SinceMs)? Unheard(NodeView view, ExpiryTimers clock)
     {
         if (HasRunAsPrimary || CurrentSinceMs is not { } sinceMs || view.State.Leader != view.Self
-            || view.State.FeatureLevel < ClusterStateMachine.DataSafetyLevel) return null;
+            || view.State.FeatureLevel < FeatureLevels.DataSafetyLevel) return null;
         foreach ((NodeName name, Member member) in view.State.Members)
         {
             if (name == view.Self || member is not { Presence: MemberPresence.Alive, Fence: null, HighWater: not null }) continue;

@@ -1,13 +1,9 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Observations;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
@@ -43,7 +39,7 @@ public sealed record NodeView
     public required DataView Data { get; init; }
     /// <summary>
     /// Whether the directory says durably that this node's agent has managed it: initialized, cloned, rewound or adopted it. What runs in such a directory as
-    /// primary is fenced without a lease, quorum or not (<see cref="Arming"/>).
+    /// primary is fenced without a lease, quorum or not (<see cref="StateMachine.Lease.Arming"/>).
     /// </summary>
     public bool IsManaged { get; init; }
     /// <summary>
@@ -150,7 +146,7 @@ public sealed record NodeView
     public string? WatchdogProblem { get; init; }
     /// <summary>Why recovery here can never go on with the WAL it gets, or null; see <see cref="ReplayWatch"/>.</summary>
     public string? BadRecord { get; init; }
-    /// <summary>The WAL position that this member is known to have had and no longer has, or null; see <see cref="RevertRules.Missing"/>.</summary>
+    /// <summary>The WAL position that this member is known to have had and no longer has, or null; see <see cref="DataSafety.RevertRules.Missing"/>.</summary>
     public WalPosition? MissingWal { get; init; }
 
     /// <summary>What the leader has seen of its own PostgreSQL's service.</summary>
@@ -186,7 +182,7 @@ public sealed record NodeView
     /// <summary>Since when nobody uses which of them.</summary>
     public SlotWatch SlotWatch { get; init; } = SlotWatch.None;
     /// <summary>The physical slots of those without whom no change feed of this primary goes on (<see cref="StateMachine.Slots.FeedStandbys"/>).</summary>
-    public ImmutableSortedSet<string> FeedStandbys { get; init; } = StateMachine.Slots.FeedStandbys.None;
+    public ImmutableSortedSet<string> FeedStandbys { get; init; } = SlotNames.None;
     /// <summary>What the primary keeps of its system catalogs, as it was asked last; null when it was not.</summary>
     public CatalogHorizons? Horizons { get; init; }
     /// <summary>Which copies of logical slots can be read here, before version 17.</summary>

@@ -1,9 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Narrative;

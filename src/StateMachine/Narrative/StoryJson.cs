@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.Reasons;
 
 namespace Patroni.Raft.StateMachine.Narrative;
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Narrative;

@@ -50,7 +50,7 @@ public sealed partial class NodeCore
         if (hasPostgres && !isRefused) effects = KeepSynchronous(outbox, seen, view, decision, effects);
         if (hasPostgres && ClientRules.Due(view) is { IsEmpty: false } waiting) effects = effects.Add(new ResumePoolers(view.State.HeldClients!, waiting));
         if (!isRefused && view.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs)) effects = effects.Add(new ForgetFence(told));
-        if (!isRefused && view is { Discarded: { } wal, HasReported: true, State.FeatureLevel: >= ClusterStateMachine.DataSafetyLevel })
+        if (!isRefused && view is { Discarded: { } wal, HasReported: true, State.FeatureLevel: >= FeatureLevels.DataSafetyLevel })
         {
             if (ClusterStateMachine.RecordsDiscarded(view.State, self, wal)) effects = effects.Add(new ForgetDiscarded(wal));
             else outbox.Post(new ReportDiscardedWal(self, wal));
@@ -138,7 +138,8 @@ public sealed partial class NodeCore
         if (outbox.State.Task is not { IsOpen: true } known) return effects;
         (TaskTracker task, Effect? beside) = known.After(decision, view);
         outbox.State = outbox.State with { Task = task };
-        if (!seen.UnderWay.Any(static command => command is ReportTask) && task.Report(view, seen) is { } report) outbox.Post(report);
+        if (!seen.UnderWay.Any(static command => command is ReportTask) && task.Report(view, seen.LookedMs, seen.RejectedSettings) is { } report)
+            outbox.Post(report);
         // The refusal of a task goes to the log. The driver would apply it to a direct request.
         if (view.RequestedBy is not null) effects = effects.RemoveAll(static effect => effect is RefuseRequest);
         return beside is null || effects.Contains(beside) ? effects : effects.Add(beside);
@@ -168,7 +169,7 @@ public sealed partial class NodeCore
     }
 
     /// <summary>Of whose host it must be known whether it answers: the primary that a synchronous standby watches, or a silent standby of this one.</summary>
-    private static NodeName? Watched(NodeView view) => PledgeRules.Reached(view) ?? StandbyPulse.Doubted(view);
+    private static NodeName? Watched(NodeView view) => PledgeRules.Reached(view) ?? PledgeRules.Doubted(view);
 
     /// <summary>Remembers a pledge that was sent, and says whom to reach now.</summary>
     private static NodeName? Watch(Outbox outbox, Observed seen, NodeView view)

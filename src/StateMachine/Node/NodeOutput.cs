@@ -3,7 +3,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
@@ -17,9 +16,6 @@ namespace Patroni.Raft.StateMachine.Node;
 /// </summary>
 internal static class NodeReport
 {
-    /// <summary>State of replication of who gets WAL by restore_command.</summary>
-    internal const string InArchiveRecovery = "in archive recovery";
-
     /// <summary>Completes the driver's report.</summary>
     /// <param name="world">The look at the world.</param>
     /// <param name="server">The processes, with the upstream that is known.</param>
@@ -57,7 +53,7 @@ internal static class NodeReport
             IsReverted = isReverted,
             CannotReachLeader = StallRules.CannotReachLeader(world, probe),
             CannotReachRemote = RemoteOutage.CannotReachRemote(world),
-            FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+            FeatureLevel = FeatureLevels.SupportedFeatureLevel,
         };
     }
 
@@ -88,7 +84,7 @@ internal static class NodeReport
         StandbyServer { IsStreaming: true } when IsOfKnownOrigin(world, server) => "streaming",
         // Others may take from it what it took from the archive.
         _ when world.Traits.NoStream && !IsOfKnownOrigin(world, server) => "",
-        _ => world.Traits.RestoresFromArchive ? InArchiveRecovery : "",
+        _ => world.Traits.RestoresFromArchive ? WalSources.InArchiveRecovery : "",
     };
 
     private static bool IsOfKnownOrigin(NodeView world, ServerView server) =>

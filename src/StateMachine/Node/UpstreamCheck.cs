@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.StateMachine.Node;

@@ -11,3 +11,8 @@ namespace Patroni.Raft.StateMachine.Observations;
 /// <param name="TimeoutMs">How long to wait for answers.</param>
 public sealed record FailsafeRound(
     FailsafeQuestion Question, ImmutableArray<(NodeName Name, string ApiUrl)> Members, ImmutableArray<(NodeName Name, string ApiUrl)> Others, long TimeoutMs);
+
+/// <summary>A round of questions to which everybody asked said yes.</summary>
+/// <param name="Round">The round.</param>
+/// <param name="CapturedMs">CLOCK_BOOTTIME milliseconds before the first question was sent.</param>
+public sealed record PromisedRound(FailsafeRound Round, long CapturedMs);

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Observations;
 
@@ -13,4 +14,17 @@ public static class ServerFacts
     /// and not stopped, unless this node has proposed to adopt it.
     /// </summary>
     public static bool IsStranger(ClusterState state, DataView data) => data is PresentData present && present.SystemIdentifier != state.SystemIdentifier;
+
+    /// <summary>The one connection of that name; null when there is none or several, which PostgreSQL cannot tell apart.</summary>
+    internal static ConnectedStandby? RowOf(PrimaryServer server, NodeName name)
+    {
+        ConnectedStandby? found = null;
+        foreach (ConnectedStandby row in server.Standbys)
+        {
+            if (!ApplicationNames.Matches(name, row.ApplicationName)) continue;
+            if (found is not null) return null;
+            found = row;
+        }
+        return found;
+    }
 }

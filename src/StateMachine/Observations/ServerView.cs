@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Observations;

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Operations;
@@ -57,7 +55,7 @@ internal sealed class RollingRestartOrder(ClusterState state, RollingRestartPara
 
     /// <summary>How many other replicas could be synchronous while this one restarts.</summary>
     public int Substitutes(NodeName replica) =>
-        Replicas.Count(member => member.Name != replica && SyncPolicy.WhyUnable(member) is null && CanBeSynchronous(member));
+        Replicas.Count(member => member.Name != replica && Fitness.WhyUnable(member) is null && CanBeSynchronous(member));
 
     /// <summary>Whether commits would lack a synchronous standby that the configuration asks for while this replica restarts.</summary>
     public bool IsIrreplaceable(Member replica) =>

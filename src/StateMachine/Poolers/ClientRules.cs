@@ -22,10 +22,6 @@ public static class ClientRules
     /// </summary>
     public const long ForgetMs = 1_000;
 
-    /// <summary>Whether there is a primary to go on with, as far as the log tells.</summary>
-    public static bool IsOver(ClusterState state) =>
-        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || !state.InterruptsPrimary(hold.RequestIndex));
-
     /// <summary>The poolers that this node has to tell now.</summary>
     public static ImmutableArray<string> Due(NodeView view) => view.State.HeldClients is { } hold && MayGoOn(view) ? Due(view, hold) : [];
 
@@ -44,10 +40,10 @@ public static class ClientRules
             ? over + OthersWaitMs
             : view.ClientWatch.HeldAtMs + view.Traits.ResumeTimeoutMs;
 
-    private static ImmutableArray<string> Due(NodeView view, ClientHold hold) =>
+    internal static ImmutableArray<string> Due(NodeView view, ClientHold hold) =>
         [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Poolers.HasResumed(hold, pooler))];
 
-    private static IEnumerable<ReportResumed> News(NodeView view, ClientHold hold) =>
+    internal static IEnumerable<ReportResumed> News(NodeView view, ClientHold hold) =>
         hold.Poolers.Where(pooler => view.Poolers.HasResumed(hold, pooler)).Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
 
     private static bool MayGoOn(NodeView view)

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lifecycle;
@@ -41,7 +40,7 @@ internal static class PoolerDecisions
         if (problem.Length > 0) return Decision.Do(NodeRule.SwitchoverClientsStay, problem, giveUp(problem));
         if (work.Ready.IsEmpty) return null;
         // An agent that was started again in the meantime asked them anew, and one that did not answer then may do so now.
-        if (!isOurs || !work.Ready.All(pooler => hold!.Poolers.Contains(ApplyContext.Brief(pooler))))
+        if (!isOurs || !work.Ready.All(pooler => hold!.Poolers.Contains(Limits.Brief(pooler))))
             return Decision.Do(NodeRule.SwitchoverHoldClients, $"{purpose}: recording which poolers will be paused",
                 new Propose(new HoldClients(view.Self, requestIndex, Held(view, hold), [.. work.Routes.Take(ClientLifecycle.Capacity)])));
         ImmutableArray<string> asked = hold!.Poolers.RemoveAll(pooler => !work.Ready.Contains(pooler));
@@ -61,7 +60,7 @@ internal static class PoolerDecisions
     /// <summary>A failover is wanted whatever clients do, those of a PostgreSQL that hangs come to no end, and nobody writes to a standby cluster.</summary>
     internal static bool HoldsClients(NodeView view, HandoverRequest request) =>
         !view.Traits.Poolers.IsEmpty && view.Server is not ServerUnresponsive && request.Kind == HandoverKind.Switchover && !view.State.IsStandbyCluster
-            && view.State.FeatureLevel >= ClusterStateMachine.ClientsHeldLevel;
+            && view.State.FeatureLevel >= FeatureLevels.ClientsHeldLevel;
 
     /// <summary>
     /// A load balancer may take the former primary for the present one for a moment. While clients wait, its PostgreSQL stays stopped: a connection that goes

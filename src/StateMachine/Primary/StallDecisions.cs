@@ -3,7 +3,6 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Stalls;
@@ -24,7 +23,7 @@ internal static class StallDecisions
         // The data and the host are sound, so the shutdown is completed and PostgreSQL is restarted in place.
         if (view.Stall.Cause == StallCause.ShuttingDown && !StallRules.FailsOver(view))
         {
-            return view.Server is ServerStopped || StallRules.WhyNothingIsDone(view) is not null
+            return view.Server is ServerStopped || StallLimits.WhyNothingIsDone(view) is not null
                 ? null
                 : Decision.Do(NodeRule.StallShutdown, $"{reason}; terminating the remaining sessions and restarting PostgreSQL", new RequestFastShutdown());
         }
@@ -62,7 +61,7 @@ internal static class StallDecisions
             : view.Server is ServerUnresponsive ? HungServer.HungReason
             : view.Server is ServerStarting ? "PostgreSQL does not accept connections"
             : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
-            : report.ReplicationState == NodeReport.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
+            : report.ReplicationState == WalSources.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
                 ? $"{candidate} has all WAL from the archive"
             : null;
         return why is null ? null : Decision.Do(NodeRule.FailoverFence, $"failing over to {candidate}: {why}, so the primary is killed", new Fence());

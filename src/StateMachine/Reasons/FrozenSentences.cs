@@ -1,9 +1,9 @@
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>
-/// The sentences that the cluster state stores below <see cref="ClusterStateMachine.GroundsLevel"/>. Never edit them:
+/// The sentences that the cluster state stores below <see cref="FeatureLevels.GroundsLevel"/>. Never edit them:
 /// two versions would compute different states from the same Raft log. Reword messages in <see cref="Why"/>.
 /// </summary>
 internal static class FrozenSentences

@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Reasons;
@@ -34,11 +32,11 @@ public sealed class Grounds : IEquatable<Grounds>
     public static Grounds Said(string text) => new("", [text]);
 
     /// <summary>The form in which a state of that feature level keeps it.</summary>
-    /// <param name="featureLevel">The level in force; below <see cref="ClusterStateMachine.GroundsLevel"/> states keep sentences.</param>
+    /// <param name="featureLevel">The level in force; below <see cref="FeatureLevels.GroundsLevel"/> states keep sentences.</param>
     /// <param name="earlier">The words of those levels.</param>
     internal Grounds KeptAt(int featureLevel, Wording earlier)
     {
-        if (Code.Length == 0 || featureLevel < ClusterStateMachine.GroundsLevel) return Said(ApplyContext.Brief(earlier.Of(this)));
+        if (Code.Length == 0 || featureLevel < FeatureLevels.GroundsLevel) return Said(Limits.Brief(earlier.Of(this)));
         return Values.Any(static value => value.Length > ValueCapacity)
             ? new(Code, [.. Values.Select(static value => value.Length > ValueCapacity ? value[..ValueCapacity] : value)])
             : this;

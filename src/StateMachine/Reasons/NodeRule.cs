@@ -1,6 +1,5 @@
 using System.Collections.Frozen;
 using System.Diagnostics.CodeAnalysis;
-using Patroni.Raft.StateMachine.Decisions;
 
 namespace Patroni.Raft.StateMachine.Reasons;
 
@@ -17,7 +16,7 @@ public enum RuleKind
     Dependent,
 }
 
-/// <summary>A rule by which <see cref="NodeDecisions"/> decides. There are no others than these, so that a rule without a kind cannot be written.</summary>
+/// <summary>A rule by which <see cref="Decisions.NodeDecisions"/> decides. There are no others than these, so that a rule without a kind cannot be written.</summary>
 public sealed class NodeRule
 {
     private static readonly Dictionary<string, NodeRule> declared = new(StringComparer.Ordinal);

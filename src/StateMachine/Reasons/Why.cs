@@ -1,11 +1,9 @@
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Reasons;
 
 /// <summary>
-/// Everything that <see cref="ClusterStateMachine.Apply"/> gives as a reason. Codes are part of the replicated state and are never
+/// Everything that <see cref="StateMachine.Apply.ClusterStateMachine.Apply"/> gives as a reason. Codes are part of the replicated state and are never
 /// changed or used for something else; sentences may be, see <see cref="Wording.Earlier"/>.
 /// </summary>
 internal static class Why

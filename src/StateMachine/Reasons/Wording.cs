@@ -1,6 +1,6 @@
 using System.Collections.Frozen;
 using System.Text;
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Reasons;
 
@@ -14,7 +14,7 @@ public sealed class Wording(IReadOnlyDictionary<string, string> sentences)
     public static Wording English { get; } = new(Why.Sentences);
 
     /// <summary>
-    /// The words that states below <see cref="ClusterStateMachine.GroundsLevel"/> keep, alike in all versions. A test
+    /// The words that states below <see cref="FeatureLevels.GroundsLevel"/> keep, alike in all versions. A test
     /// compares them with <c>reasons.txt</c>.
     /// </summary>
     public static Wording Earlier { get; } = new(FrozenSentences.Create());

@@ -38,6 +38,6 @@ internal static class FeedDecisions
 
         bool IsBefore(Member member) => member.Presence == MemberPresence.Alive && member.Name != leader
             && string.CompareOrdinal(member.Name.Value, view.Self.Value) < 0 && MemberTags.Of(member.Report) is { FailoverPriority: > 0 } tags
-            && (!FeedSlots.ServerCopies(view) || tags.ReplicateFrom is not null);
+            && (!FeedCopies.ServerCopies(view) || tags.ReplicateFrom is not null);
     }
 }

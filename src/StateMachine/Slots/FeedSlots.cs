@@ -14,18 +14,8 @@ namespace Patroni.Raft.StateMachine.Slots;
 /// </summary>
 public static class FeedSlots
 {
-    /// <summary>The major version from which PostgreSQL copies logical slots.</summary>
-    public const int CopyingMajor = 17;
-
-    /// <summary>Whether the server of a node copies logical slots by itself.</summary>
-    public static bool ServerCopies(NodeView view) => view.Report.ServerVersion is 0 or >= CopyingMajor * 10_000;
-
-    /// <summary>Whether the agent copies them: before version 17, and to cascading replicas, which PostgreSQL cannot synchronize.</summary>
-    public static bool AgentCopies(NodeView view) =>
-        !ServerCopies(view) || view is { Report.ServerVersion: > 0, Traits: { ReplicateFrom: not null, NoStream: false } };
-
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
-    public static bool AreGuarded(NodeView view) => view.State.Settings.CopiesLogicalSlots && ServerCopies(view);
+    public static bool AreGuarded(NodeView view) => view.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(view);
 
     /// <summary>
     /// The logical slots of a primary whose consumers may be sent away when it stops: what they have not confirmed they get from the copies on the next
@@ -40,7 +30,7 @@ public static class FeedSlots
         [
             .. slots.Where(
                 slot => !slot.IsPhysical
-                    && (major >= CopyingMajor ? slot.IsFailover : settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == slot.Name)))
+                    && (major >= FeedCopies.CopyingMajor ? slot.IsFailover : settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == slot.Name)))
                 .Select(static slot => slot.Name),
         ];
 
@@ -55,9 +45,6 @@ public static class FeedSlots
         feed.IsLogical && slot?.Position is null && view.State.Settings.CopiesLogicalSlots && SlotPlan.IsOfCluster(feed, view.State.Settings)
         && view.Server is PrimaryServer && MayAct(view) && OnPrimary(view, feed, null).Rule == SlotRule.Missing;
 
-    /// <summary>Whether the primary says that it has a slot, and not only that it is about to make it.</summary>
-    internal static bool IsThere(LeaderLease lease, string name) => lease.Slots.Any(told => told.Name == name && told.Position.IsValid);
-
     /// <summary>
     /// What a node does about one. A slot is made once: where it is missing after a failover the changes since are gone, and a new one would hide that from its
     /// consumer, who gets an error instead.
@@ -68,7 +55,7 @@ public static class FeedSlots
     /// <param name="mayDrop">Whether that may be dropped.</param>
     internal static SlotDuty DutyOf(NodeView view, PermanentSlot feed, ReplicationSlot? slot, bool mayDrop)
     {
-        if (view.Server is StandbyServer standby && AgentCopies(view)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
+        if (view.Server is StandbyServer standby && FeedCopies.AgentCopies(view)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
         (SlotStep step, SlotRule rule) = view.Server is PrimaryServer primary
             ? slot is not null && mayDrop && IsGivenUp(view, slot, primary.WriteLsn) ? (SlotStep.Drop, SlotRule.GivenUp) : OnPrimary(view, feed, slot)
             : OnStandby(slot, mayDrop);
@@ -86,9 +73,9 @@ public static class FeedSlots
     /// any more, or since the cluster follows another. Of those of PostgreSQL's own copying only the primary's is dropped, and the copies follow.
     /// </summary>
     internal static bool WasMade(NodeView view, ReplicationSlot slot) =>
-        !slot.IsPhysical && (slot.IsFailover || !ServerCopies(view))
+        !slot.IsPhysical && (slot.IsFailover || !FeedCopies.ServerCopies(view))
         && (view.State.FormerSlots?.Contains(slot.Name) == true
-            || (view.Server is StandbyServer && (!ServerCopies(view) || view.State.Settings.IsStandbyCluster)
+            || (view.Server is StandbyServer && (!FeedCopies.ServerCopies(view) || view.State.Settings.IsStandbyCluster)
                 && view.State.Settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == slot.Name)));
 
     /// <summary>
@@ -99,10 +86,10 @@ public static class FeedSlots
 
     /// <summary>The logical slots that the primary has and this standby has no copy of, which its agent is to make.</summary>
     public static ImmutableArray<string> Uncopied(NodeView view) =>
-        !AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
+        !FeedCopies.AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
 
-    private static ImmutableArray<string> Uncopied(NodeView view, LeaderLease lease) =>
-        [.. SlotPlan.Of(view).Where(duty => duty.Rule == SlotRule.Uncopied && IsThere(lease, duty.Name)).Select(static duty => duty.Name)];
+    internal static ImmutableArray<string> Uncopied(NodeView view, LeaderLease lease) =>
+        [.. SlotPlan.Of(view).Where(duty => duty.Rule == SlotRule.Uncopied && FeedCopies.IsThere(lease, duty.Name)).Select(static duty => duty.Name)];
 
     /// <summary>
     /// Whether a consumer of a logical slot that a primary has had could not go on here for certain, if this standby led now. An election prefers others
@@ -116,7 +103,7 @@ public static class FeedSlots
         foreach (string feed in feeds)
         {
             if (copies.Unproven.Contains(feed) || view.Slots.FirstOrDefault(slot => slot.Name == feed) is not { IsPhysical: false } copy || IsSpent(copy)
-                || copy.IsSynced == AgentCopies(view)) return true;
+                || copy.IsSynced == FeedCopies.AgentCopies(view)) return true;
         }
         return false;
     }
@@ -126,7 +113,7 @@ public static class FeedSlots
     /// and those whose consumers had confirmed more than there is here, as far as the former primary told.
     /// </summary>
     public static ImmutableSortedSet<string> Doubtful(NodeView view) =>
-        view.Server is not StandbyServer standby ? FeedStandbys.None : view.Copies.Unproven.Union(
+        view.Server is not StandbyServer standby ? SlotNames.None : view.Copies.Unproven.Union(
         from told in view.Consumed
         where told.Position > standby.EndOfWal && told.Position > standby.ReplayLsn
             && view.State.Settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == told.Name)
@@ -173,7 +160,7 @@ public static class FeedSlots
         }
         if (!IsOf(feed, slot)) return (SlotStep.Keep, SlotRule.Other);
         if (IsSpent(slot)) return (SlotStep.Keep, SlotRule.Ended);
-        if (slot.IsFailover || !ServerCopies(view)) return (SlotStep.Keep, SlotRule.Needed);
+        if (slot.IsFailover || !FeedCopies.ServerCopies(view)) return (SlotStep.Keep, SlotRule.Needed);
         return (MayAct(view) ? SlotStep.Mark : SlotStep.Keep, SlotRule.Plain);
     }
 
@@ -206,7 +193,7 @@ public static class FeedSlots
         if (slot is null || slot.IsSynced || (IsOf(feed, slot) && IsSpent(slot))) return Do(SlotStep.Keep, SlotRule.Uncopied);
         if (!IsOf(feed, slot)) return Do(mayDrop && !slot.Active ? SlotStep.Drop : SlotStep.Keep, SlotRule.InTheWay);
         // The primary has none any more, and says so itself.
-        if (mayDrop && view.State.Lease is { OwnRenewal: true } lease && !IsThere(lease, feed.Name) && IsGivenUp(view, slot, replayed))
+        if (mayDrop && view.State.Lease is { OwnRenewal: true } lease && !FeedCopies.IsThere(lease, feed.Name) && IsGivenUp(view, slot, replayed))
             return Do(SlotStep.Drop, SlotRule.GivenUp);
         SlotRule rule = view.Copies.Unproven.Contains(feed.Name) ? SlotRule.Unproven : SlotRule.Followed;
         Lsn told = Lsn.Max(

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -23,14 +24,14 @@ public static class FeedStandbys
     /// <param name="idle">Since when nobody uses which slot.</param>
     /// <param name="before">The names of the turn before.</param>
     public static ImmutableSortedSet<string> Of(NodeView view, SlotWatch idle, ImmutableSortedSet<string> before) =>
-        FeedSlots.AreGuarded(view) && view.State.Lease is { } lease && lease.Holder == view.Self ? Of(view, lease, idle, before) : None;
+        FeedSlots.AreGuarded(view) && view.State.Lease is { } lease && lease.Holder == view.Self ? Of(view, lease, idle, before) : SlotNames.None;
 
-    private static ImmutableSortedSet<string> Of(NodeView view, LeaderLease lease, SlotWatch idle, ImmutableSortedSet<string> before)
+    internal static ImmutableSortedSet<string> Of(NodeView view, LeaderLease lease, SlotWatch idle, ImmutableSortedSet<string> before)
     {
         bool writes = view.Server is PrimaryServer && view.State.Leadership is Led;
         // The one that this node replaces comes back when it has stopped, was started, maybe rewound.
         NodeName? former = view.State.Lineage.Length > 1 ? view.State.Lineage[^2].Node : null;
-        ImmutableSortedSet<string> awaited = None.Union(
+        ImmutableSortedSet<string> awaited = SlotNames.None.Union(
             view.State.Members.Values.Where(member => MayBeElected(member) && (writes ? IsAwaited(member) : IsExpected(member)))
             .Select(static member => SlotNames.Of(member.Name)));
         return awaited.SetEquals(before) ? before : awaited;
@@ -66,9 +67,6 @@ public static class FeedStandbys
             return view.Slots.FirstOrDefault(slot => slot.Name == name);
         }
     }
-
-    /// <summary>No names.</summary>
-    public static ImmutableSortedSet<string> None { get; } = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
 
     /// <summary>Whether an election may choose it for the commits that it acknowledged, however long it is away: the log says when it may no longer.</summary>
     private static bool IsSynchronous(ClusterState state, NodeName member) =>

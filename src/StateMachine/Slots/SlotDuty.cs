@@ -1,4 +1,5 @@
-using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Slots;
@@ -114,20 +115,4 @@ public sealed record SlotDuty(string Name, SlotOwner Owner, SlotStep Step, SlotR
         SlotRule.Operator => "an operator requested the drop",
         _ => throw new InvalidOperationException($"{Rule} has no sentence."),
     };
-}
-
-/// <summary>What became of a slot that does not keep any more what it kept.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<SlotFate>))]
-public enum SlotFate
-{
-    /// <summary>It was dropped: the cluster needs it no more.</summary>
-    Dropped,
-    /// <summary>PostgreSQL removed its WAL (max_slot_wal_keep_size).</summary>
-    Lost,
-    /// <summary>For want of space it was moved to the end of the WAL, or, a logical one, dropped.</summary>
-    GivenUp,
-    /// <summary>
-    /// It is a copy that a promoted node goes on with although rows of the system catalogs may be missing for it, or changes that its consumer has.
-    /// </summary>
-    Unproven,
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -10,9 +11,6 @@ namespace Patroni.Raft.StateMachine.Slots;
 /// <summary>Positions of permanent slots, which the primary publishes with every renewal, so that the others move theirs along.</summary>
 public static class SlotPositions
 {
-    /// <summary>Positions in one renewal; what is more stays where it is on standbys, which keep WAL for it.</summary>
-    public const int Capacity = 64;
-
     /// <summary>What the holder publishes, by name: the very array of the lease where nothing moved.</summary>
     /// <param name="view">The holder's view.</param>
     /// <param name="lease">Its lease.</param>
@@ -23,7 +21,7 @@ public static class SlotPositions
         // Logical ones first: by their positions the cluster knows that they were there.
         foreach (PermanentSlot permanent in view.State.Settings.PermanentSlots.OrderByDescending(static slot => slot.IsLogical))
         {
-            if (positions.Count == Capacity) break;
+            if (positions.Count == Limits.SlotPositionCapacity) break;
             ReplicationSlot? present = view.Slots.FirstOrDefault(slot => slot.Name == permanent.Name);
             if (present?.Position is { IsValid: true } position) positions.Add(new(permanent.Name, position));
             else if (FeedSlots.IsAnnounced(view, permanent, present)) positions.Add(new(permanent.Name, default));

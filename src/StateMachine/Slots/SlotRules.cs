@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;

@@ -1,5 +1,3 @@
-using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -11,59 +9,25 @@ namespace Patroni.Raft.StateMachine.Stalls;
 /// <summary>When a primary that runs but does not serve its clients is reported, taken out of health checks, and replaced.</summary>
 public static class StallRules
 {
-    /// <summary>The feature level from which the log knows <c>primary_stall_timeout</c>, <see cref="VacancyReason.Stalled"/> and the standbys' probes.</summary>
-    public const int Level = 7;
-
     /// <summary>A probe counts as unanswered after this time. A later answer still counts as an answer.</summary>
     public const long SilenceMs = 1_500;
 
     /// <summary>A sign of a stall is looked at again after this time.</summary>
     internal const long LookMs = 500;
-
-    private const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000, EarlyCrashMs = 30_000;
     private const string NoCandidate = "no standby can be elected";
-    private const int Crashes = 5, LongestBackoff = 4;
-
-    /// <summary>The leader whose port is probed, or null. A standby leader is probed only by its own agent.</summary>
-    public static ProbeTarget? Target(ClusterState state) => state is { FeatureLevel: >= Level, Leadership: Led led }
-        ? new(led.Lease.Holder, led.Lease.Epoch, IntervalMs(state.Settings))
-        : null;
 
     /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
     internal static ProbeTarget? TargetOf(NodeView view) =>
-        view.Kind == PeerKind.Data && Target(view.State) is { } target
+        view.Kind == PeerKind.Data && StallLimits.Target(view.State) is { } target
         && (target.Leader == view.Self
             || (view is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !view.State.IsNonVoter(view.Self)))
             ? target
             : null;
 
-    /// <summary>The standbys must have reported a lost primary before the primary drops a silent synchronous standby, which takes a ttl.</summary>
-    internal static long IntervalMs(DynamicConfiguration settings) => Math.Min(settings.TtlMs / 4, LongestIntervalMs);
-
     /// <summary>What a standby reports. A leader that is stopped or starting is not expected to answer.</summary>
     internal static bool CannotReachLeader(NodeView view, PortProbe probe) =>
         probe.Answer != PortAnswer.Answered && TargetOf(view) is { } target && target.Leader != view.Self && probe.Epoch == target.Epoch
         && view.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running };
-
-    /// <summary>The members that probe the leader and still report.</summary>
-    internal static IEnumerable<Member> Witnesses(ClusterState state) => state.Members.Values.Where(member =>
-        member.Name != state.Leader && member.Presence == MemberPresence.Alive && !state.IsNonVoter(member.Name)
-        && MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null });
-
-    /// <summary>Whether there is a witness, and none can connect.</summary>
-    internal static bool IsUnreachable(ClusterState state)
-    {
-        foreach ((_, Member member) in state.Members)
-            if (member.Report.CannotReachLeader) return Witnesses(state).Any() && Witnesses(state).All(static witness => witness.Report.CannotReachLeader);
-        return false;
-    }
-
-    /// <summary>Without a quorum the reports are out of date, and no other member can be elected.</summary>
-    internal static bool HasQuorum(NodeView view, long renewedMs) =>
-        view.StateIsCurrent && view.NowMs - renewedMs <= view.State.Settings.RenewalIntervalMs + view.State.Settings.RetryTimeoutMs;
-
-    /// <summary>How many crashes within <see cref="StallTracker.CrashWindowMs"/> are a crash loop.</summary>
-    internal static int CrashLimit(NodeView view) => Crashes << Backoff(view);
 
     /// <summary>Whether the last look at PostgreSQL is too old for a decision about a stall.</summary>
     internal static bool NeedsLook(NodeView view, long lookedMs) =>
@@ -74,18 +38,15 @@ public static class StallRules
     {
         StallCause.None => false,
         StallCause.CrashLoop => true,
-        _ => view.Stall.StalledMs >= LimitMs(view),
+        _ => view.Stall.StalledMs >= StallLimits.LimitMs(view),
     };
 
     /// <summary>Whether a clean stop would hang.</summary>
     internal static bool Hangs(NodeView view) =>
-        view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck or StallCause.SenderStuck, StalledMs: >= ReportAfterMs };
-
-    /// <summary>Whether a shutdown still has time. After the timeout it becomes a fast shutdown, which gets the same time again.</summary>
-    internal static bool AwaitsShutdown(NodeView view, StallTracker stall) => stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(view);
+        view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck or StallCause.SenderStuck, StalledMs: >= StallLimits.ReportAfterMs };
 
     /// <summary>Whether the leader gives up its leadership now.</summary>
-    public static bool FailsOver(NodeView view) => IsEstablished(view) && !AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
+    public static bool FailsOver(NodeView view) => IsEstablished(view) && !StallLimits.AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
 
     /// <summary>Whether a hung postmaster has no successor. A restart in place is then the only way to end the outage.</summary>
     internal static bool IsOnlyCopyHung(NodeView view) =>
@@ -100,13 +61,13 @@ public static class StallRules
         StallCause.None => false,
         StallCause.ShuttingDown => true,
         _ when view.Stall is { SparesOpenSessions: true, ServesClients: true } => FailsOver(view),
-        StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Stall.CrashesMs[^1] < LimitMs(view),
+        StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Stall.CrashesMs[^1] < StallLimits.LimitMs(view),
         _ => IsEstablished(view),
     };
 
     /// <summary>Whether the synchronous set stays as it is. Without its synchronous standbys, a primary that nobody reaches could not be replaced.</summary>
     internal static bool HoldsSynchronousSet(NodeView view) =>
-        view.Stall is { Cause: not StallCause.None, ServesClients: false } && IsUnreachable(view.State) && WhyItStays(view) is null;
+        view.Stall is { Cause: not StallCause.None, ServesClients: false } && StallLimits.IsUnreachable(view.State) && WhyItStays(view) is null;
 
     /// <summary>The cause in words.</summary>
     internal static string Describe(NodeView view) => view.Stall.Cause switch
@@ -119,27 +80,27 @@ public static class StallRules
         StallCause.SenderStuck => $"commits on {view.Self} are waiting for a WAL sender that sends nothing",
         StallCause.CatalogLocked => $"logins on {view.Self} are waiting for a lock on a shared catalog",
         StallCause.SyncNotApplied => $"commits on {view.Self} are waiting for a synchronous standby that cannot be replaced",
-        _ => $"PostgreSQL on {view.Self} crashed at least {Crashes} times within {StallTracker.CrashWindowMs / 1000} s",
+        _ => $"PostgreSQL on {view.Self} crashed at least {StallLimits.Crashes} times within {StallTracker.CrashWindowMs / 1000} s",
     };
 
     /// <summary>The cause that <see cref="Note"/> names. A crash loop is reported even while its failover backs off.</summary>
     public static StallCause ReportedCause(NodeView view) =>
-        view.Stall is { Cause: StallCause.None, CrashesMs.Count: >= Crashes } ? StallCause.CrashLoop : view.Stall.Cause;
+        view.Stall is { Cause: StallCause.None, CrashesMs.Count: >= StallLimits.Crashes } ? StallCause.CrashLoop : view.Stall.Cause;
 
     /// <summary>The member's status: the cause and the next step. Null while there is nothing to report.</summary>
     public static string? Note(NodeView view)
     {
         StallTracker stall = view.Stall;
         if (ReportedCause(view) != stall.Cause)
-            return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {CrashLimit(view)} crashes: look for the statement in its log";
-        if (stall.Cause == StallCause.None || (stall is { StalledMs: < ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
+            return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {StallLimits.CrashLimit(view)} crashes: look for the statement in its log";
+        if (stall.Cause == StallCause.None || (stall is { StalledMs: < StallLimits.ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
         if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; there is no automatic failover: {Remedy(view)}";
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
-        string after = $"after {LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
+        string after = $"after {StallLimits.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
         if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
         string check = stall.Cause == StallCause.Unreachable ? "check the network and the firewall" : "check its log and its processes";
-        string next = AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && WhyNothingIsDone(view) is not null)
-            ? WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
+        string next = StallLimits.AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && StallLimits.WhyNothingIsDone(view) is not null)
+            ? StallLimits.WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
             : (WhyItStays(view) ?? (stall is { SparesOpenSessions: true, ServesClients: true } ? "it still serves clients" : null)) is { } why
                 ? $"it stays {(view.State.IsStandbyCluster ? "standby leader" : "primary")} because {why}: {check}"
                 : $"a standby takes over {after}";
@@ -157,38 +118,13 @@ public static class StallRules
         _ => $"start that standby, or fix the cause that {ProblemCodes.SynchronousNames} names",
     };
 
-    /// <summary>Why the operator has to act, or null.</summary>
-    internal static string? WhyNothingIsDone(NodeView view) =>
-        view.State.Settings.Pause ? "the cluster is paused" : view.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
-
     private static string? WhyItStays(NodeView view)
     {
-        if (WhyNothingIsDone(view) is { } idle) return idle;
+        if (StallLimits.WhyNothingIsDone(view) is { } idle) return idle;
         if (StallTracker.NeedsOperator(view.Stall.Cause)) return "a failover would be unsafe";
-        if (view.State.Leadership is not Led led || !HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
+        if (view.State.Leadership is not Led led || !StallLimits.HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
         if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return NoCandidate;
         Lsn needed = view.Stall.Cause == StallCause.Unreachable ? view.Stall.CommitLsn : default;
-        return !needed.IsValid || Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
-    }
-
-    /// <inheritdoc cref="TimeoutMs"/>
-    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings);
-
-    /// <summary>How long a stall may last. With 0 nothing is replaced, but health checks still fail after the default time.</summary>
-    internal static long TimeoutMs(DynamicConfiguration settings) =>
-        settings.PrimaryStallTimeoutMs is > 0 and var configured ? configured : Math.Max(settings.TtlMs, ShortestDefaultMs);
-
-    /// <summary>
-    /// A statement that crashes one primary crashes the next as soon as its client reconnects. From the third failover
-    /// within ten minutes on, such a successor needs twice the crashes each time, and serves clients between them.
-    /// The other causes do not back off, because no new client commits while they last.
-    /// </summary>
-    private static int Backoff(NodeView view)
-    {
-        EventRecord[] recent = [.. view.State.Events.Where(record =>
-            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs)];
-        return recent is [.., var last] && view.Stall.FirstCrashUnixMs - last.UnixMs < EarlyCrashMs
-            ? Math.Min(recent.Length - 1, LongestBackoff)
-            : 0;
+        return !needed.IsValid || StallLimits.Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.StateMachine.Stalls;
 
@@ -13,7 +14,7 @@ public static class StandstillRules
 
     /// <summary>The limit of a hook. It doubles with each kill, so that a hook which waits silently succeeds in the end.</summary>
     public static long? HookLimitMs(DynamicConfiguration settings, int kills) =>
-        settings.PrimaryStallTimeoutMs == 0 ? null : StallRules.TimeoutMs(settings) << Math.Min(kills, MostDoublings);
+        settings.PrimaryStallTimeoutMs == 0 ? null : StallLimits.TimeoutMs(settings) << Math.Min(kills, MostDoublings);
 
     /// <summary>
     /// The limit of a shutdown, which may wait idly for logical consumers for half a ttl. An operator's failover can
@@ -23,6 +24,6 @@ public static class StandstillRules
     {
         long shortestMs = settings.TtlMs / 2 + ConsumerMarginMs;
         if (isFailover) return shortestMs;
-        return settings.PrimaryStallTimeoutMs == 0 ? null : Math.Max(StallRules.TimeoutMs(settings), shortestMs);
+        return settings.PrimaryStallTimeoutMs == 0 ? null : Math.Max(StallLimits.TimeoutMs(settings), shortestMs);
     }
 }

@@ -4,7 +4,6 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.StandbyCluster;
@@ -25,16 +24,16 @@ internal static class RemoteOutageDecisions
     /// <summary>The other members need a moment to report their own attempts.</summary>
     internal static Decision? WhenCutOffAlone(NodeView view) =>
         view.RemoteOutage is { } outage && view.NowMs - outage.SinceMs >= StandbyClusterDecisions.RemoteLookMs
-        ? Decision.Wait(NodeRule.StandbyCutOff, $"{CutOffAlone(view, outage)}; " + (StallRules.WhyNothingIsDone(view) is { } idle
+        ? Decision.Wait(NodeRule.StandbyCutOff, $"{CutOffAlone(view, outage)}; " + (StallLimits.WhyNothingIsDone(view) is { } idle
             ? $"{idle}: repair the connection, or switch over to {outage.Candidate}"
-            : $"{outage.Candidate} takes over after {StallRules.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)"))
+            : $"{outage.Candidate} takes over after {StallLimits.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)"))
         : null;
 
     internal static Decision? LeaveToConnectedMember(NodeView view, LeaderLease lease)
     {
         if (view.RemoteOutage is not { } outage || !outage.IsOver(view)) return null;
         if (view.Server is ServerStopped) return LeaseDecisions.Release(view, lease, VacancyReason.Stalled, CutOffAlone(view, outage), outage.Candidate);
-        return StallRules.HasQuorum(view, view.LeaseAtMs) && !RetryRules.TooSoon(view, ActionKind.Stop)
+        return StallLimits.HasQuorum(view, view.LeaseAtMs) && !RetryRules.TooSoon(view, ActionKind.Stop)
             ? Decision.Do(NodeRule.StallStop, $"{CutOffAlone(view, outage)}; stopping PostgreSQL so that {outage.Candidate} can take over",
                 new RunAction(new StopAction(false)))
             : null;

@@ -1,15 +1,12 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
-/// Everything the cluster agreed on. Immutable; produced only by <see cref="ClusterStateMachine.Apply"/>, so that the same log
+/// Everything the cluster agreed on. Immutable; produced only by <see cref="StateMachine.Apply.ClusterStateMachine.Apply"/>, so that the same log
 /// gives the same state, byte for byte, on every node.
 /// </summary>
 public sealed record ClusterState
@@ -59,7 +56,7 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<string>? Feeds { get; init; }
     /// <summary>
-    /// The dynamic configurations of the past and the present one, oldest first: the newest <see cref="ClusterStateMachine.ConfigVersionCapacity"/>. Null
+    /// The dynamic configurations of the past and the present one, oldest first: the newest <see cref="Limits.ConfigVersionCapacity"/>. Null
     /// before the first change, and left out of snapshots then, as above.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]

@@ -1,14 +1,12 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>
 /// Where the cluster is in its lifecycle. Exactly one case holds at any log index, and each case carries only its own data;
-/// the moves between them are the rows of <see cref="InitializationLifecycle"/> and <see cref="ClusterLifecycle"/>.
+/// the moves between them are the rows of <see cref="Lifecycle.InitializationLifecycle"/> and <see cref="Lifecycle.ClusterLifecycle"/>.
 /// </summary>
 [JsonPolymorphic(TypeDiscriminatorPropertyName = "phase")]
 [JsonDerivedType(typeof(Uninitialized), "uninitialized")]
@@ -64,7 +62,7 @@ public sealed record Elected(LeaderLease Lease) : Leadership
 /// <param name="Checkpointed">Whether the first checkpoint after the promotion is on disk; before it pg_rewind does not see the new timeline.</param>
 public sealed record Led(LeaderLease Lease, Promotion Promotion, bool Checkpointed) : Leadership
 {
-    /// <summary>Since when commits wait for want of a synchronous standby (<see cref="ReportBlocked"/>), Unix milliseconds; null when they do not.</summary>
+    /// <summary>Since when commits wait for want of a synchronous standby (<see cref="Commands.ReportBlocked"/>), Unix milliseconds; null when they do not.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] public long? BlockedSinceUnixMs { get; init; }
     /// <inheritdoc/>
     [JsonIgnore] public override ClusterPhase Phase => ClusterPhase.Led;

@@ -1,13 +1,12 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;
 
 /// <summary>A node as the cluster knows it.</summary>
 /// <param name="Name">Its name.</param>
-/// <param name="Presence">Its place in <see cref="MemberLifecycle"/>.</param>
+/// <param name="Presence">Its place in <see cref="Lifecycle.MemberLifecycle"/>.</param>
 /// <param name="Report">What it last said of itself.</param>
 /// <param name="LastTouchIndex">Log index of its last report.</param>
 /// <param name="LastTouch">The proposal of its last report: an older one that was delayed no longer counts.</param>

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Codecs;
 
 namespace Patroni.Raft.StateMachine.State;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;

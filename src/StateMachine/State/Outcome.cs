@@ -55,3 +55,8 @@ public enum OutcomeCode : ushort
     /// <summary>A field of the command is invalid.</summary>
     Invalid = 16,
 }
+
+/// <summary>Why a lifecycle does not move.</summary>
+/// <param name="Code">The rule that refused.</param>
+/// <param name="Why">With the numbers that decided.</param>
+public sealed record Refusal(OutcomeCode Code, Grounds Why);

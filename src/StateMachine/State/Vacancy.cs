@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Values;
 
@@ -58,7 +57,7 @@ public sealed record Vacancy(
 /// <param name="Incarnation">The life of its data directory.</param>
 /// <param name="Timeline">Its timeline.</param>
 /// <param name="EndOfWal">Proven end of its local WAL.</param>
-/// <param name="ReplayLsn">What <see cref="StandForElection.ReplayLsn"/> said; kept, so that every program makes the same state of an old entry.</param>
+/// <param name="ReplayLsn">What <see cref="Commands.StandForElection.ReplayLsn"/> said; kept, so that every program makes the same state of an old entry.</param>
 /// <param name="FailoverPriority">Its <c>failover_priority</c>; 0 or less never wins.</param>
 /// <param name="History">Its timeline history: every earlier timeline and where it was left, oldest first, bounded to the newest.</param>
 /// <param name="Index">Log index of the stand.</param>

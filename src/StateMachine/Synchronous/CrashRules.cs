@@ -20,7 +20,7 @@ internal static class CrashRules
     {
         ClusterState state = view.State;
         // A release cannot be taken back, so the Raft group must be known to work. Without pg_rewind this member could not rejoin.
-        if (!PledgeRules.ArePossible(state) || view.NowMs - view.LeaseAtMs > 2 * PledgeRules.RenewalMs || !view.Traits.UsePgRewind
+        if (!ClusterChecks.ArePossible(state) || view.NowMs - view.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
             || view.Data is not PresentData { ShutDownCleanly: false, IsBackup: false, RedoLsn.IsValid: true, WalEnd: { } end } data) return false;
         Member[] standbys = [.. state.Sync.Standbys.Select(standby => state.Members.GetValueOrDefault(standby.Node)).OfType<Member>()
             .Where(member => SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, led.Promotion.Timeline, primaryRuns: false) is null)];
@@ -35,6 +35,6 @@ internal static class CrashRules
     /// <summary>In strict and quorum mode, the winner's commits wait for standbys. This member cannot be a standby before its crash recovery ends.</summary>
     private static bool CanCommitAfterPromotion(NodeView view) =>
         SyncKeeper.NamesBeforePromotion(view.State.Settings) is { IsBlocked: false }
-        || view.State.Members.Values.Count(member => member.Name != view.Self && SyncPolicy.WhyUnable(member) is null)
+        || view.State.Members.Values.Count(member => member.Name != view.Self && Fitness.WhyUnable(member) is null)
             > view.State.Settings.SynchronousNodeCount;
 }

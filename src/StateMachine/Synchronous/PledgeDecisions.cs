@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Actions;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Failsafe;
@@ -7,6 +6,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Synchronous;
 
@@ -43,7 +43,7 @@ internal static class PledgeDecisions
         }
         if (PledgeRules.IsSuspicious(view)) return Decision.Wait(NodeRule.PledgeWatch, $"the primary {lease.Holder} does not accept connections; checking whether it is down");
         // A pledge that an earlier life of the agent left on its way counts no more once this life has reported.
-        return view.State is { FeatureLevel: >= ClusterStateMachine.PledgesLevel, Settings.SynchronousFastFailover: true } && !view.HasReported
+        return view.State is { FeatureLevel: >= FeatureLevels.PledgesLevel, Settings.SynchronousFastFailover: true } && !view.HasReported
             && view.Server is not StandbyServer { IsStreaming: true }
             ? Decision.Wait(NodeRule.PledgeReportFirst, "waiting for this agent's first status report to be recorded before reconnecting replication")
             : null;

@@ -1,6 +1,5 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -28,13 +27,7 @@ public static class PledgeRules
     private const long LateMs = 1_000;
 
     /// <summary>
-    /// A lease whose end need not be waited for is renewed at least so often, whatever loop_wait is: that no renewal comes is what tells a host that is cut
-    /// off from one that is not reached from here alone.
-    /// </summary>
-    internal const long RenewalMs = 1_000;
-
-    /// <summary>
-    /// A standby gives up a silent primary at the earliest <see cref="SilentMs"/> after their last contact, and <see cref="RenewalMs"/> and
+    /// A standby gives up a silent primary at the earliest <see cref="SilentMs"/> after their last contact, and <see cref="Limits.PledgeRenewalMs"/> and
     /// <see cref="LateMs"/> after the last renewal. The primary stops offering itself a little before that.
     /// </summary>
     private const long OfferedMs = SilentMs - 200;
@@ -43,20 +36,12 @@ public static class PledgeRules
     private const long AlarmMs = 5_000;
 
     /// <summary>
-    /// Whether pledges count: the setting is on, and a running lease is what a failover would wait for. In pause, and while the lease has no end, only people
-    /// fail over.
-    /// </summary>
-    public static bool ArePossible(ClusterState state) =>
-        state.FeatureLevel >= ClusterStateMachine.PledgesLevel
-            && state.Settings is { SynchronousFastFailover: true, SynchronousMode: not SynchronousMode.Off, Pause: false }
-        && state.Leadership is Led { Lease: { Unbounded: false } lease } && lease.Epoch.Generation == state.Generation && state.Sync.Leader == lease.Holder;
-
-    /// <summary>
     /// The primary that this synchronous standby is to reach again and again, or null. Also while nobody leads the Raft group: that the primary led it may be
     /// the reason, and when another node does, it must be known already for how long the primary has been silent.
     /// </summary>
     internal static NodeName? Reached(NodeView view) =>
-        ArePossible(view.State) && view.State.Leader != view.Self && view.Data is PresentData data && view.State.Sync.Contains(view.Self, data.Incarnation)
+        ClusterChecks.ArePossible(view.State) && view.State.Leader != view.Self && view.Data is PresentData data
+            && view.State.Sync.Contains(view.Self, data.Incarnation)
             ? view.State.Leader
             : null;
 
@@ -74,12 +59,12 @@ public static class PledgeRules
     /// Standbys that have made the promise of failsafe mode cannot.
     /// </summary>
     internal static long? NextCheckMs(NodeView view) =>
-        view is { Server: PrimaryServer, Lease.ByPromises: false } && view.State.Leader == view.Self && ArePossible(view.State)
-            ? Math.Max(view.LeaseAtMs + RenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
+        view is { Server: PrimaryServer, Lease.ByPromises: false } && view.State.Leader == view.Self && ClusterChecks.ArePossible(view.State)
+            ? Math.Max(view.LeaseAtMs + Limits.PledgeRenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
             : null;
 
     /// <summary>Whether this primary has missed a renewal, so that it has to find out whether its synchronous standbys are within reach.</summary>
-    internal static bool IsRenewalLate(NodeView view) => NextCheckMs(view) is not null && view.NowMs - view.LeaseAtMs >= RenewalMs + AlarmedMs;
+    internal static bool IsRenewalLate(NodeView view) => NextCheckMs(view) is not null && view.NowMs - view.LeaseAtMs >= Limits.PledgeRenewalMs + AlarmedMs;
 
     private static bool IsAlarmed(NodeView view, PrimaryContact contact) =>
         contact is { Count: > 0, Kind: not ContactKind.Accepted } && contact.Node == view.State.Leader;
@@ -141,7 +126,7 @@ public static class PledgeRules
         if (!IsRenewalLate(view) || view.NowMs - view.LeaseAtMs < OfferedMs) return server;
         foreach ((NodeName node, StandbyPulse pulse) in view.Sync.Pulses)
         {
-            if (view.NowMs - pulse.ReachedMs >= OfferedMs && SyncPolicy.RowOf(server, node) is { } row)
+            if (view.NowMs - pulse.ReachedMs >= OfferedMs && ServerFacts.RowOf(server, node) is { } row)
                 server = server with { Standbys = server.Standbys.Remove(row) };
         }
         return server;
@@ -157,6 +142,24 @@ public static class PledgeRules
     {
         // Names of people are replaced at once, and no other node can be elected until then.
         if (names is not { IsManaged: true } || SyncNames.Parse(names.InForce) is not { Count: > 0 } known) return true;
-        return !known.IsBlocked && known.Standbys.Count(name => SyncPolicy.RowOf(server, name) is { IsStreaming: true }) >= known.Count;
+        return !known.IsBlocked && known.Standbys.Count(name => ServerFacts.RowOf(server, name) is { IsStreaming: true }) >= known.Count;
+    }
+
+    /// <summary>The synchronous standby whose host this primary is to reach, the one that was tried longest ago; null when none is in doubt.</summary>
+    internal static NodeName? Doubted(NodeView view)
+    {
+        if (view.State.Leader != view.Self) return null;
+        NodeName? doubted = null;
+        long oldestMs = long.MaxValue;
+        bool isLate = IsRenewalLate(view);
+        foreach (SyncMember member in view.State.Sync.Standbys)
+        {
+            if (view.Sync.Pulses.GetValueOrDefault(member.Node) is not { } pulse || pulse.TriedMs >= oldestMs) continue;
+            if (pulse.SilentMs < StandbyPulse.TriedFromMs && !(isLate && view.NowMs - pulse.TriedMs >= StandbyPulse.TriedFromMs)) continue;
+            // Whatever its host says, it counts as gone.
+            if (pulse.SilentMs >= Math.Max(StandbyPulse.SilenceMs, view.State.Settings.TtlMs)) continue;
+            (doubted, oldestMs) = (member.Node, pulse.TriedMs);
+        }
+        return doubted;
     }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
@@ -27,7 +26,7 @@ public static class SyncKeeper
     internal const long RetryMs = 1_000;
 
     /// <summary>Whether the log keeps the set by the rules of this program.</summary>
-    public static bool IsManaged(ClusterState state) => state.FeatureLevel >= ClusterStateMachine.SynchronousLevel;
+    public static bool IsManaged(ClusterState state) => state.FeatureLevel >= FeatureLevels.SynchronousLevel;
 
     /// <summary>Every member with the data that it has.</summary>
     internal static ImmutableArray<SyncMember> Witnesses(ClusterState state) =>
@@ -53,7 +52,7 @@ public static class SyncKeeper
         if (world.Server is not PrimaryServer server || world.State.Sync.Standbys.IsEmpty) return absent.Clear();
         foreach (SyncMember member in world.State.Sync.Standbys)
         {
-            bool streams = SyncPolicy.RowOf(server, member.Node) is { IsStreaming: true };
+            bool streams = ServerFacts.RowOf(server, member.Node) is { IsStreaming: true };
             // Who had fallen silent before its connection ended was away already.
             long silentMs = memory.Pulses.GetValueOrDefault(member.Node)?.SilentMs ?? 0;
             if (streams) absent = absent.Remove(member.Node);
@@ -175,11 +174,11 @@ public static class SyncKeeper
 
     /// <summary>Why members of the set are not among those that stay, where the log can be told.</summary>
     private static ImmutableArray<SyncDeparture> Departures(NodeView view, PrimaryServer server, ImmutableArray<SyncMember> staying) =>
-        view.State.FeatureLevel < ClusterStateMachine.SyncReasonsLevel ? []
+        view.State.FeatureLevel < FeatureLevels.SyncReasonsLevel ? []
         : [.. view.State.Sync.Standbys.Except(staying).Select(member => new SyncDeparture(member.Node, SyncPolicy.WhyNotChosen(view, server, member)))];
 
     private static ImmutableArray<SyncMember> Flushed(PrimaryServer server, ImmutableArray<SyncMember> members, Lsn position) =>
-        [.. members.Where(member => SyncPolicy.RowOf(server, member.Node) is { } row && row.FlushLsn >= position)];
+        [.. members.Where(member => ServerFacts.RowOf(server, member.Node) is { } row && row.FlushLsn >= position)];
 
     /// <summary>The mode is configured, and a member runs a program that would not keep to the set.</summary>
     private static SyncProgress ProgressOfUpgrade(NodeView view) =>
@@ -222,7 +221,7 @@ public static class SyncKeeper
     /// <param name="progress">How far the set is.</param>
     public static ReportBlocked? BlockedNews(NodeView view, SyncProgress progress)
     {
-        if (view.State is not { FeatureLevel: >= ClusterStateMachine.SyncReasonsLevel, Leadership: Led led } || !view.StateIsCurrent || !Leads(view))
+        if (view.State is not { FeatureLevel: >= FeatureLevels.SyncReasonsLevel, Leadership: Led led } || !view.StateIsCurrent || !Leads(view))
             return null;
         bool isBlocked = WhyBlocked(progress, view.Server, view.NowMs) is not null;
         if (led.BlockedSinceUnixMs is null) return isBlocked ? new(led.Lease.Epoch, true) : null;

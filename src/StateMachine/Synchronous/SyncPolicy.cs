@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -43,7 +42,7 @@ public static class SyncPolicy
         return passedOver.GetValueOrDefault(standby.Node, SyncReason.NotAwaited);
     }
 
-    private static ImmutableArray<SyncMember> Choose(NodeView view, PrimaryServer server, ImmutableSortedDictionary<NodeName, long> absentSince,
+    internal static ImmutableArray<SyncMember> Choose(NodeView view, PrimaryServer server, ImmutableSortedDictionary<NodeName, long> absentSince,
         Dictionary<NodeName, SyncReason>? passedOver)
     {
         ClusterState state = view.State;
@@ -59,7 +58,7 @@ public static class SyncPolicy
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == view.Self) continue;
-            SyncReason? unable = WhyUnable(member) ?? (HasNamesake(view, member.Name) ? SyncReason.AmbiguousName : null);
+            SyncReason? unable = Fitness.WhyUnable(member) ?? (HasNamesake(view, member.Name) ? SyncReason.AmbiguousName : null);
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
@@ -101,16 +100,6 @@ public static class SyncPolicy
         return [.. chosen.OrderBy(static member => member.Name).Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
     }
 
-    /// <summary>What rules a member out whatever the primary sees of it; null when nothing does.</summary>
-    internal static SyncReason? WhyUnable(Member member) =>
-        member.Fence is not null ? SyncReason.Fenced
-        : member.Presence != MemberPresence.Alive ? SyncReason.Silent
-        : MemberTags.Of(member.Report).SyncPriority <= 0 ? SyncReason.NoSync
-        : member.Report.Incarnation == Incarnation.None ? SyncReason.OtherData
-        // Whoever streams under the name of a standby that does not run is somebody else, a pg_receivewal for example: what it confirms no node has.
-        : member.Report is not { State: PostgresState.Running, Role: PostgresRole.Replica } ? SyncReason.Stopped
-        : null;
-
     /// <summary>Whether another standby could confirm commits in this member's place. Even a single connection of that name could be either of them.</summary>
     private static bool HasNamesake(NodeView view, NodeName name) =>
         view.State.Members.Keys.Any(other => other != view.Self && ApplicationNames.Collide(name, other));
@@ -120,7 +109,7 @@ public static class SyncPolicy
     {
         DynamicConfiguration settings = view.State.Settings;
         bool isMember = view.State.Sync.Contains(member.Name, member.Report.Incarnation);
-        if (RowOf(server, member.Name) is { IsStreaming: true } row)
+        if (ServerFacts.RowOf(server, member.Name) is { IsStreaming: true } row)
         {
             int doubt = view.Sync.Pulses.GetValueOrDefault(member.Name)?.DoubtAt(view.NowMs) ?? 0;
             // Commits do not begin to wait for who confirms nothing.
@@ -140,9 +129,9 @@ public static class SyncPolicy
     {
         ClusterState state = view.State;
         long usual = Math.Min(state.Settings.LoopWaitMs, LongestAbsenceMs);
-        if (StallRules.Target(state) is not { } target || state.Settings.PrimaryStallTimeoutMs == 0
-            || state.Members.Keys.Any(name => RowOf(server, name) is { IsStreaming: true })) return usual;
-        return StallRules.Witnesses(state).Where(static witness => witness.Report.State == PostgresState.Running).ToArray() switch
+        if (StallLimits.Target(state) is not { } target || state.Settings.PrimaryStallTimeoutMs == 0
+            || state.Members.Keys.Any(name => ServerFacts.RowOf(server, name) is { IsStreaming: true })) return usual;
+        return StallLimits.Witnesses(state).Where(static witness => witness.Report.State == PostgresState.Running).ToArray() switch
         {
             [] => usual,
             [{ Report.ReplicationState: "streaming" }] => LongestAbsenceMs,
@@ -157,19 +146,6 @@ public static class SyncPolicy
 
     /// <summary>Whether an election could choose it, as far as it says itself.</summary>
     private static bool MayLead(Member member) => Fitness.WhyDeclines(member.Report) is null;
-
-    /// <summary>The one connection of that name; null when there is none or several, which PostgreSQL cannot tell apart.</summary>
-    internal static ConnectedStandby? RowOf(PrimaryServer server, NodeName name)
-    {
-        ConnectedStandby? found = null;
-        foreach (ConnectedStandby row in server.Standbys)
-        {
-            if (!ApplicationNames.Matches(name, row.ApplicationName)) continue;
-            if (found is not null) return null;
-            found = row;
-        }
-        return found;
-    }
 
     /// <summary>What a commit waits for: <c>synchronous_commit</c> as far as the cluster's configuration says it.</summary>
     private static Lsn PositionOf(ConnectedStandby row, DynamicConfiguration settings) =>

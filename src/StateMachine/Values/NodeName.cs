@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Codecs;
 
 namespace Patroni.Raft.StateMachine.Values;
 

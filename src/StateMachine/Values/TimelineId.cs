@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
-using Patroni.Raft.StateMachine.Codecs;
 
 namespace Patroni.Raft.StateMachine.Values;
 

@@ -30,7 +30,7 @@ public sealed class PoolerTests(ITestOutputHelper output)
         {
             await cluster.FormAsync();
             await Wait.UntilAsync("the log to know of clients that wait",
-                async () => (int)(await cluster.StateAsync())["feature_level"]! >= StateMachine.Apply.ClusterStateMachine.ClientsHeldLevel);
+                async () => (int)(await cluster.StateAsync())["feature_level"]! >= StateMachine.Values.FeatureLevels.ClientsHeldLevel);
             await (await cluster.PrimaryAsync()).SqlAsync("CREATE TABLE paid (id bigint, at timestamptz)");
             await pooler.ServesAsync();
             // Another cluster with the same pooler switches over at the same time.

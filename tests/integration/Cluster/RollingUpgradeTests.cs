@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
@@ -37,7 +37,7 @@ public sealed class RollingUpgradeTests
                 await writer.MoreAsync(50);
             }
 
-            await AllAtLevelAsync(cluster, ClusterStateMachine.SupportedFeatureLevel);
+            await AllAtLevelAsync(cluster, FeatureLevels.SupportedFeatureLevel);
             await writer.MoreAsync(50);
             Assert.Empty(writer.Failures);
             Assert.Equal(epoch, await cluster.EpochAsync());

@@ -25,7 +25,7 @@ public sealed class SharedPortPoolerTests
         {
             await cluster.FormAsync();
             await Wait.UntilAsync("the feature level for poolers",
-                async () => (int)(await cluster.StateAsync())["feature_level"]! >= StateMachine.Apply.ClusterStateMachine.ClientsHeldLevel);
+                async () => (int)(await cluster.StateAsync())["feature_level"]! >= StateMachine.Values.FeatureLevels.ClientsHeldLevel);
             Task<Printed> CheckAsync() => cluster.CommandAsync("switchover", "--check");
             await Wait.UntilAsync("the check to name the password",
                 async () => await CheckAsync() is { ExitCode: 1 } check && check.Output.Contains("pooler.password", StringComparison.Ordinal));

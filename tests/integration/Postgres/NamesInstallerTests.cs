@@ -2,7 +2,7 @@ using Npgsql;
 using Npgsql.Replication;
 using Npgsql.Replication.TestDecoding;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;

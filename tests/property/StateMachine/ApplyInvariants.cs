@@ -292,7 +292,7 @@ public sealed class ApplyInvariants
             : (before.Handover is { AcceptsDataLoss: true }, before.Handover?.Candidate);
         Assert.True(isCovered || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
         Assert.True(after.Leader == winner.Node && after.LeaderIncarnation == winner.Incarnation, $"{after} is not that of {winner}");
-        if (before.FeatureLevel < ClusterStateMachine.SynchronousLevel || !isCovered)
+        if (before.FeatureLevel < FeatureLevels.SynchronousLevel || !isCovered)
         {
             Assert.Equal((0, 0), (after.Standbys.Length, after.Quorum));
             return;

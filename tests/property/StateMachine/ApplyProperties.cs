@@ -69,7 +69,7 @@ public sealed class ApplyProperties
     public void Words_make_no_difference_to_the_state(CommandScript script)
     {
         var others = new Wording(Wording.English.Sentences.ToDictionary(static row => row.Key, static row => "in other words {*}"));
-        ClusterState one = ClusterState.Empty with { FeatureLevel = ClusterStateMachine.GroundsLevel }, other = one;
+        ClusterState one = ClusterState.Empty with { FeatureLevel = FeatureLevels.GroundsLevel }, other = one;
         foreach ((long index, CommandEnvelope envelope) in ScriptPlayer.Play(script).Log)
         {
             one = ClusterStateMachine.Apply(one, envelope, index).State;
@@ -133,7 +133,7 @@ public sealed class ApplyProperties
             _ => new ClaimInitialization(a, 0, false, 2, 1000),
             state => new CompleteInitialization(((Initializing)state.Leadership).Claim.ClaimIndex, a, 77, true, "{}"),
         ];
-        var data = new MemberReport { Incarnation = new(5), SystemIdentifier = 77, FeatureLevel = ClusterStateMachine.SupportedFeatureLevel };
+        var data = new MemberReport { Incarnation = new(5), SystemIdentifier = 77, FeatureLevel = FeatureLevels.SupportedFeatureLevel };
         RequestHandover now = new(HandoverKind.Switchover, a, b, null, null), later = now with { ScheduledAtUnixMs = 5, ScheduledAtText = "at 5" };
         PatchConfig follow = new("""{"standby_cluster":{"host":"far"}}""", 0), leave = new("""{"standby_cluster":null}""", 0);
         Command Renewed(ClusterState state) => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []);
@@ -145,7 +145,7 @@ public sealed class ApplyProperties
         [
             .. led, _ => new RegisterPeer(new(c, "c:1", "http://c", PeerKind.Data)), _ => new TouchMember(a, data), _ => new TouchMember(b, data),
             _ => new TouchMember(c, data),
-            _ => new RaiseFeatureLevel(ClusterStateMachine.SynchronousLevel), state => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []),
+            _ => new RaiseFeatureLevel(FeatureLevels.SynchronousLevel), state => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []),
         ];
         Func<ClusterState, Command> SetOf(NodeName[] standbys, int quorum) =>
             state => new SetSyncState(state.Lease!.Epoch, state.Sync.Version, a, [.. standbys.Select(node => new SyncMember(node, data.Incarnation))], quorum);
@@ -168,7 +168,7 @@ public sealed class ApplyProperties
             [
                 .. led, state => new RenewLeader(state.Lease!.Epoch, a, 1000, false, default, []),
                 state => new ReportPromoted(state.Lease!.Epoch, a, new(1), default, default),
-                _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(ClusterStateMachine.PledgesLevel),
+                _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(FeatureLevels.PledgesLevel),
                 _ => new PatchConfig("""{"synchronous_mode":true,"synchronous_fast_failover":true}""", 0),
                 state => new SetSyncState(state.Lease!.Epoch, state.Sync.Version, a, [new(b, data.Incarnation)], 0),
                 state => new PledgeDetached(state.Lease!.Epoch, b, data.Incarnation, state.Lease.LastSignIndex, true),
@@ -176,7 +176,7 @@ public sealed class ApplyProperties
             ],
             [
                 .. led, Renewed, state => new ReportPromoted(state.Lease!.Epoch, a, new(1), default, default),
-                _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(ClusterStateMachine.StandbyClusterLevel),
+                _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(FeatureLevels.StandbyClusterLevel),
                 // Back before the primary has stopped, before it says that it leads the standby cluster, and after that.
                 _ => follow, _ => leave,
                 _ => follow, Demoted(1), _ => leave, Renewed, Leads(1), Renewed, state => new ReportPromoted(state.Lease!.Epoch, a, new(2), new(1), new(9)),
@@ -189,7 +189,7 @@ public sealed class ApplyProperties
             ],
             [
                 .. synchronous, state => new ReportPromoted(state.Lease!.Epoch, a, new(1), default, default),
-                _ => new RaiseFeatureLevel(ClusterStateMachine.StandbyClusterLevel),
+                _ => new RaiseFeatureLevel(FeatureLevels.StandbyClusterLevel),
                 Set(b), _ => follow, Demoted(1),
             ],
             [
@@ -199,7 +199,7 @@ public sealed class ApplyProperties
             ],
             [
                 .. synchronous, state => new ReportPromoted(state.Lease!.Epoch, a, new(1), default, default),
-                _ => new RaiseFeatureLevel(ClusterStateMachine.SyncReasonsLevel),
+                _ => new RaiseFeatureLevel(FeatureLevels.SyncReasonsLevel),
                 state => new ReportBlocked(state.Lease!.Epoch, true), state => new ReportBlocked(state.Lease!.Epoch, false),
             ],
             [.. synchronous, Set(b), Failsafe(a), Expired, _ => new WipeCluster("")],
@@ -208,7 +208,7 @@ public sealed class ApplyProperties
             [.. BegunAsStandbyCluster(false), _ => new WipeCluster("")],
             [.. BegunAsStandbyCluster(true), Expired, _ => new WipeCluster("")],
             [
-                .. led, _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(ClusterStateMachine.ModesLevel),
+                .. led, _ => new TouchMember(a, data), _ => new TouchMember(b, data), _ => new RaiseFeatureLevel(FeatureLevels.ModesLevel),
                 _ => new SetNodeMode(b, NodeMode.Fence, 5), _ => new SetNodeMode(b, NodeMode.Maintenance, null),
                 _ => new SetNodeMode(b, NodeMode.Maintenance, null),
                 _ => new EndNodeMode(b, NodeMode.Maintenance, 0, false), _ => new SetNodeMode(b, NodeMode.Maintenance, null), _ => new RemovePeer(b),

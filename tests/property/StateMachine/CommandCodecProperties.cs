@@ -4,7 +4,7 @@ using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;
@@ -180,7 +180,7 @@ public sealed class CommandCodecProperties
     [Property(MaxTest = 500)]
     public void Outcomes_survive_the_round_trip_and_random_bytes_are_refused(long index, byte[] bytes)
     {
-        Grounds coded = ClusterStateMachine.Apply(ClusterState.Empty with { FeatureLevel = ClusterStateMachine.GroundsLevel },
+        Grounds coded = ClusterStateMachine.Apply(ClusterState.Empty with { FeatureLevel = FeatureLevels.GroundsLevel },
             new(new(1, 1), 0, new RemovePeer(new("世界"))), 1).Outcome.Why;
         Assert.Equal(("peer.unknown", "世界"), (coded.Code, coded.Values[0]));
         foreach (OutcomeCode code in Enum.GetValues<OutcomeCode>())

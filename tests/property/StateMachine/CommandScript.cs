@@ -3,9 +3,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.PropertyTests.StateMachine;
@@ -151,7 +149,7 @@ public sealed class ScriptPlayer
         Timeline = new(1 + (pick % 3)),
         Note = pick % 5 == 0 ? "wartet…" : "",
         DiskTrouble = pick % 7 == 0 ? "voll" : "",
-        FeatureLevel = pick == 19 ? 1 : ClusterStateMachine.SupportedFeatureLevel,
+        FeatureLevel = pick == 19 ? 1 : FeatureLevels.SupportedFeatureLevel,
     };
 
     private Command Next() => State is { Handover: { Kind: HandoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
@@ -198,7 +196,7 @@ public sealed class ScriptPlayer
         23 when Pick(2) == 0 && State.Members.Values.FirstOrDefault(static member => member.Presence == MemberPresence.Silent) is { } silent =>
             new ReleaseMemberSlot(silent.Name, silent.LastTouchIndex - (Rarely ? 1 : 0)),
         23 => Silence(AnyNode),
-        24 when State.FeatureLevel >= ClusterStateMachine.StandbyClusterLevel && Pick(3) > 0 =>
+        24 when State.FeatureLevel >= FeatureLevels.StandbyClusterLevel && Pick(3) > 0 =>
             new PatchConfig(State.Config.Settings.IsStandbyCluster ? """{"standby_cluster":null}""" : """{"standby_cluster":{"host":"far"}}""", 0),
         24 =>
             new PatchConfig(Pick(3) switch { 0 => """{"ttl":null}""", 1 => """{"ttl":-1}""", _ => $$"""{"ttl":{{20 + Pick(20)}}}""" },
@@ -215,7 +213,7 @@ public sealed class ScriptPlayer
         29 => new AppendHistory(AnyEpoch, [new(new(Pick(5)), AnyLsn, "earlier", 1, AnyNode)]),
         30 => new SetFailsafeTopology(AnyEpoch, Rarely ? 7 : State.FailsafeVersion, Rarely ? Topology() : ImmutableSortedDictionary<NodeName, string>.Empty),
         32 when Pick(12) == 0 => new NoteRequest(AnyNode, "POST /restart", 200),
-        32 when State.FeatureLevel < ClusterStateMachine.SupportedFeatureLevel => new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel),
+        32 when State.FeatureLevel < FeatureLevels.SupportedFeatureLevel => new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel),
         32 when Pick(2) == 0 => Order(),
         32 when Pick(6) == 0 => new ClaimReclone(OftenUnknown, new(5)),
         32 when Pick(6) == 0 => new ReportDiscardedWal(OftenUnknown, new(Pick(3), new(1), AnyLsn, AnyLsn, Pick(3), 1, 2, "saved", "pg_waldump", "")),
@@ -226,7 +224,7 @@ public sealed class ScriptPlayer
         31 => Pick(10) switch
         {
             0 => new RemovePeer(Pick(4) == 0 && State.Leader is { } leader ? leader : AnyNode) { Stopped = Pick(2) == 0 ? State.Vacancy?.Id : null },
-            1 => new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel + (int)Pick(2)),
+            1 => new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel + (int)Pick(2)),
             2 => new RaiseGeneration(State.Generation + Pick(3), "forced"),
             3 => new WipeCluster("removed"),
             4 or 9 => new ScheduleRestart(AnyNode, 5, "then", new(Rarely ? PostgresRole.Replica : null, Rarely ? "15.2" : null, Rarely), Rarely ? 7 : null, 3),

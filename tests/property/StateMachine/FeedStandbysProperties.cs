@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
@@ -28,7 +28,7 @@ public sealed class FeedStandbysProperties
         var (end, consumed, nowMs) = (10_000_000ul, 0ul, 1L);
         var at = Names.ToDictionary(static name => name, _ => (ulong)random.Next(1, 10_000_000));
         var connected = Names.ToDictionary(static name => name, _ => random.Next(2) == 0);
-        (SlotWatch watch, ImmutableSortedSet<string> awaited) = (SlotWatch.None, FeedStandbys.None);
+        (SlotWatch watch, ImmutableSortedSet<string> awaited) = (SlotWatch.None, SlotNames.None);
         ClusterState state = State();
 
         for (int turn = random.Next(1, 120); turn > 0; turn--)
@@ -73,7 +73,7 @@ public sealed class FeedStandbysProperties
         var lease = new LeaderLease(Self, new(1, 1), 10_000, 1, default, true, false, new(10_000_000), [], []);
         return new()
         {
-            FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+            FeatureLevel = FeatureLevels.SupportedFeatureLevel,
             SystemIdentifier = 1,
             Config = new("""{"postgresql":{"parameters":{"wal_level":"logical"}},"slots":{"feed":{"type":"logical","database":"shop","plugin":"pgoutput"}}}""",
                 1),

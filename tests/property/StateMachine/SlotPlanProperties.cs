@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -33,7 +33,7 @@ public sealed class SlotPlanProperties
         var random = new Random(seed);
         ScriptPlayer player = ScriptPlayer.Play(script);
         ClusterState state = player.State with
-        { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, Config = new(Configurations[random.Next(Configurations.Length)], 1) };
+        { FeatureLevel = FeatureLevels.SupportedFeatureLevel, Config = new(Configurations[random.Next(Configurations.Length)], 1) };
         if (state.SystemIdentifier == 0 || state.Members.IsEmpty) return;
         state = state with
         {

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;

@@ -1,8 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
 

@@ -1,7 +1,7 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;
@@ -9,7 +9,7 @@ namespace Patroni.Raft.UnitTests.Api;
 /// <summary>Changes of the dynamic configuration that depend on its size or on the feature level.</summary>
 public sealed class ConfigChangeTests
 {
-    private const int Level = ClusterStateMachine.SupportedFeatureLevel;
+    private const int Level = FeatureLevels.SupportedFeatureLevel;
 
     [Theory]
     [InlineData("PATCH", 30_000, "1")]

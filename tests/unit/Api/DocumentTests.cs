@@ -4,9 +4,9 @@ using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Json;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 
@@ -290,8 +290,8 @@ public sealed class DocumentTests
     {
         TestCluster cluster = RecordedCluster.Create();
         foreach (int node in new[] { 0, 1, 2 })
-            cluster.Accept(new TouchMember(new($"node{node}"), RecordedCluster.Report(node) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ProxyToldLevel));
+            cluster.Accept(new TouchMember(new($"node{node}"), RecordedCluster.Report(node) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ProxyToldLevel));
         cluster.Accept(new TellProxy(new("node1"), "postgres://127.0.0.1:6432/postgres"));
         cluster.Accept(
             new TouchMember(new("node1"), cluster.State.Members[new("node1")].Report with

@@ -1,7 +1,7 @@
 using System.Text.Json;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Api;
@@ -13,8 +13,8 @@ public sealed class ModeEndpointTests
     {
         InMemoryNode node = RecordedCluster.Node(self);
         for (int i = 0; i < 3; i++)
-            node.Do(new TouchMember(RecordedCluster.Name(i), RecordedCluster.Report(i) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
-        node.Do(new RaiseFeatureLevel(ClusterStateMachine.AuditLevel));
+            node.Do(new TouchMember(RecordedCluster.Name(i), RecordedCluster.Report(i) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
+        node.Do(new RaiseFeatureLevel(FeatureLevels.AuditLevel));
         return node;
     }
 
@@ -67,7 +67,7 @@ public sealed class ModeEndpointTests
                 node.Do(
                     new TouchMember(fence.Node,
                         RecordedCluster.Report(2) with
-                        { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, State = PostgresState.Stopped, ReplicationState = "" }));
+                        { FeatureLevel = FeatureLevels.SupportedFeatureLevel, State = PostgresState.Stopped, ReplicationState = "" }));
         };
         await using ApiFixture api = await ApiFixture.StartAsync(node);
         Assert.Equal((200, "node2 is fenced, and its PostgreSQL is stopped"), await api.SendAsync("POST", "/fence/node2"));

@@ -1,6 +1,6 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.State;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;

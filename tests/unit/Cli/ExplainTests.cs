@@ -3,7 +3,6 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Endpoints;
 using Patroni.Raft.Cli.Client;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;

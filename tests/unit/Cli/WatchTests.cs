@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Watching;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
 
@@ -78,8 +78,8 @@ public sealed partial class WatchTests : IAsyncLifetime
     public async Task A_member_that_was_taken_out_of_use_says_by_whom()
     {
         for (int i = 0; i < 3; i++)
-            api.Node.Do(new TouchMember(RecordedCluster.Name(i), RecordedCluster.Report(i) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
-        api.Node.Do(new RaiseFeatureLevel(ClusterStateMachine.AuditLevel));
+            api.Node.Do(new TouchMember(RecordedCluster.Name(i), RecordedCluster.Report(i) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
+        api.Node.Do(new RaiseFeatureLevel(FeatureLevels.AuditLevel));
         Assert.Equal(200, (await api.SendAsync("POST", "/maintenance/node2", null, ("Raft-Reason", "new%20disk"), ("Raft-Login", "ann@desk"))).Status);
         Assert.Contains("node2: in maintenance by ann@desk: new disk", Draw(await LookAsync("node0", "node1", "node2"), Usual));
     }

@@ -1,5 +1,5 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Configuration;
@@ -87,7 +87,7 @@ public sealed class DynamicConfigurationTests
         Assert.Empty(problems);
         Assert.Equal(new TimingsInForce(ttl, loopWait, retry), read!.Timings);
         Assert.Contains("a value below its minimum (3, 0.5 and 1 s)", DynamicConfigurationRules.TimingNotice(read));
-        Assert.NotEmpty(DynamicConfiguration.Validate(json, ClusterStateMachine.TimingsFittedLevel));
+        Assert.NotEmpty(DynamicConfiguration.Validate(json, FeatureLevels.TimingsFittedLevel));
     }
 
     [Fact]
@@ -126,7 +126,7 @@ public sealed class DynamicConfigurationTests
         string[] expected = key is null ? [] : ["standby_cluster." + key];
         Assert.Equal(expected, DynamicConfiguration.Validate(json).Select(static problem => problem.Path));
         // What a log of an earlier version accepted is accepted there again.
-        Assert.Empty(DynamicConfiguration.Validate(json, ClusterStateMachine.StandbyClusterLevel - 1));
+        Assert.Empty(DynamicConfiguration.Validate(json, FeatureLevels.StandbyClusterLevel - 1));
     }
 
     [Fact]
@@ -175,7 +175,7 @@ public sealed class DynamicConfigurationTests
     [InlineData("""{"drop_unknown_slots": true}""", "drop_unknown_slots: is not a known key")]
     public void Logs_of_a_lower_feature_level_refuse_what_they_did_not_know(string json, string problem)
     {
-        Assert.Equal(problem, Assert.Single(DynamicConfiguration.Validate(json, ClusterStateMachine.SlotsLevel - 1)).ToString());
+        Assert.Equal(problem, Assert.Single(DynamicConfiguration.Validate(json, FeatureLevels.SlotsLevel - 1)).ToString());
         Assert.Empty(DynamicConfiguration.Validate(json));
     }
 

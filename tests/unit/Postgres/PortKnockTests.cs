@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -68,10 +67,10 @@ public sealed class AddressRulesTests
     {
         foreach (string name in (string[])["a", "b", "c"])
         {
-            MemberReport report = TestCluster.Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming" };
+            MemberReport report = TestCluster.Report(name) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming" };
             cluster.Accept(new TouchMember(new(name), report));
         }
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.PledgesLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.PledgesLevel));
         cluster.Accept(new PatchConfig("""{"synchronous_mode":true,"synchronous_fast_failover":true}""", 0));
         cluster.Accept(cluster.Sync(0, "b"));
         LeaderLease former = cluster.Lease;

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -58,7 +57,7 @@ public sealed class AdoptionOrderTests
     public void Who_was_removed_is_not_waited_for()
     {
         TestCluster cluster = Reported(TestCluster.Report("a") with { Role = PostgresRole.Primary },
-            TestCluster.Report("b") with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel });
+            TestCluster.Report("b") with { FeatureLevel = FeatureLevels.SupportedFeatureLevel });
         cluster.Accept(new RemovePeer(A));
         // One has not been heard of yet.
         cluster.Refuse(OutcomeCode.NotReady, new ClaimInitialization(B, 0, true, 3, 30_000));

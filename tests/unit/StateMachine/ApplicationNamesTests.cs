@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

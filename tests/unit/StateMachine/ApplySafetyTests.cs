@@ -1,7 +1,4 @@
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -388,7 +385,7 @@ public sealed class ApplySafetyTests
         cluster.Accept(new PatchConfig("{\"postgresql\":{\"parameters\":{\"search_path\":\"" + wide + "\"}}}", 0));
         Assert.All(cluster.State.Events, record => Assert.True(SnapshotCodecLength(record) < 20_000));
         cluster.Refuse(OutcomeCode.InvalidConfiguration, new PatchConfig($$"""{"{{wide}}":"{{wide}}"}""", 0));
-        Assert.True(cluster.Last.Outcome.Reason.Length <= ClusterStateMachine.TextCapacity + 3);
+        Assert.True(cluster.Last.Outcome.Reason.Length <= Limits.TextCapacity + 3);
     }
 
     [Fact]

@@ -1,10 +1,9 @@
 using System.Text;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
@@ -27,7 +26,7 @@ public sealed class AuditTests
     [Fact]
     public void What_nodes_do_by_themselves_has_no_author()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel);
         cluster.By = Ann;
         cluster.Accept(new PatchConfig("""{"ttl":30}""", 0));
         Assert.Equal(Ann, Assert.Single(cluster.Last.Events).By);
@@ -40,7 +39,7 @@ public sealed class AuditTests
     [Fact]
     public void States_that_earlier_programs_share_know_nothing_of_it()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel - 1);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel - 1);
         cluster.By = Ann;
         cluster.Accept(new PatchConfig("""{"ttl":30}""", 0));
         Assert.DoesNotContain("ann@desk", Snapshot(cluster));
@@ -51,7 +50,7 @@ public sealed class AuditTests
     [Fact]
     public void Every_configuration_is_kept_with_its_author_from_the_first_on()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel);
         long first = cluster.State.Config.Version;
         cluster.By = Ann;
         cluster.Accept(new PatchConfig("""{"postgresql":{"parameters":{"max_connections":200}}}""", 0));
@@ -68,10 +67,10 @@ public sealed class AuditTests
     [Fact]
     public void What_is_kept_of_the_past_is_bounded_in_number_and_size()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel);
-        for (int i = 0; i < ClusterStateMachine.ConfigVersionCapacity + 10; i++) cluster.Accept(new ReplaceConfig($$"""{"ttl":{{20 + i}}}""", 0));
-        Assert.Equal(ClusterStateMachine.ConfigVersionCapacity, cluster.State.ConfigVersions!.Value.Length);
-        string large = new('x', (ClusterStateMachine.ConfigVersionsLength / 3) + 1);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel);
+        for (int i = 0; i < Limits.ConfigVersionCapacity + 10; i++) cluster.Accept(new ReplaceConfig($$"""{"ttl":{{20 + i}}}""", 0));
+        Assert.Equal(Limits.ConfigVersionCapacity, cluster.State.ConfigVersions!.Value.Length);
+        string large = new('x', (Limits.ConfigVersionsLength / 3) + 1);
         for (int i = 0; i < 5; i++) cluster.Accept(new ReplaceConfig($$$$"""{"postgresql":{"parameters":{"my.text":"{{{{large}}}}{{{{i}}}}"}}}""", 0));
         Assert.Equal(2, cluster.State.ConfigVersions!.Value.Length);
         Assert.Equal(cluster.State.Config.Version, cluster.State.ConfigVersions.Value[^1].Version);
@@ -81,14 +80,14 @@ public sealed class AuditTests
             cluster.Last.Events[0].By is
             {
                 User.Length: <= 200, Login.Length: <= 200, Address.Length: <= 200,
-                Reason.Length: <= ClusterStateMachine.TextCapacity + 3
+                Reason.Length: <= Limits.TextCapacity + 3
             });
     }
 
     [Fact]
     public void Passwords_that_somebody_wrote_there_are_in_no_history()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel);
         cluster.Accept(new PatchConfig("""{"postgresql":{"basebackup":[{"password":"geheim"},"verbose"]}}""", 0));
         cluster.Accept(new ReplaceConfig("{}", 0));
         Assert.DoesNotContain("geheim", Snapshot(cluster));
@@ -98,7 +97,7 @@ public sealed class AuditTests
     [Fact]
     public void A_request_without_a_command_of_its_own_is_noted()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.AuditLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.AuditLevel);
         cluster.By = Ann;
         cluster.Accept(new NoteRequest(new("b"), "POST /restart", 200));
         EventRecord noted = Assert.Single(cluster.Last.Events);

@@ -1,9 +1,7 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
@@ -31,8 +29,8 @@ public sealed class ClientHoldTests
         foreach (string name in new[] { "a", "b", "c" })
             cluster.Accept(
                 new TouchMember(new(name),
-                    Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ClientsHeldLevel));
+                    Report(name) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ClientsHeldLevel));
         request = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
     }
 

@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
@@ -29,14 +27,14 @@ public sealed class FeedSlotTests
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c");
         foreach (string name in (string[])["a", "b", "c"]) Report(cluster, name);
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
         cluster.Accept(new ReplaceConfig(config, 0));
         return cluster;
     }
 
     private static void Report(TestCluster cluster, string name, string tags = "{}") => cluster.Accept(new TouchMember(new(name), TestCluster.Report(name) with
     {
-        FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+        FeatureLevel = FeatureLevels.SupportedFeatureLevel,
         ServerVersion = 170002,
         ReplicationState = "streaming",
         TagsJson = tags,
@@ -87,7 +85,7 @@ public sealed class FeedSlotTests
         NodeView view = View(Cluster(config), "b", Made with { Name = "mine" });
         Assert.False(view.State.Settings.CopiesLogicalSlots);
         Assert.Equal(SlotRule.Server, SlotPlan.Of(view).Single(static duty => duty.Name == "mine").Rule);
-        Assert.Empty(FeedStandbys.Of(View(Cluster(config), "a", Standby("b")), SlotWatch.None, FeedStandbys.None));
+        Assert.Empty(FeedStandbys.Of(View(Cluster(config), "a", Standby("b")), SlotWatch.None, SlotNames.None));
     }
 
     /// <summary>Before version 17, where the agent copies them.</summary>
@@ -102,7 +100,7 @@ public sealed class FeedSlotTests
         Renew(cluster, Old(View(cluster, "a")));
         Assert.Equal("Create Missing", Feed(Old(View(cluster, "a"))));
         Assert.Equal("Keep Needed", Feed(Old(View(cluster, "a", Copy))));
-        Assert.Empty(FeedStandbys.Of(Old(View(cluster, "a", Standby("b"))), SlotWatch.None, FeedStandbys.None));
+        Assert.Empty(FeedStandbys.Of(Old(View(cluster, "a", Standby("b"))), SlotWatch.None, SlotNames.None));
         Assert.Empty(FeedSlots.Uncopied(Old(View(cluster, "b"))));
         Renew(cluster, Old(View(cluster, "a", Copy)));
         NodeView lacking = Old(View(cluster, "b"));
@@ -572,8 +570,8 @@ public sealed class FeedSlotTests
             + string.Join(',', Enumerable.Range(0, count).Select(static i => $$"""
                 "s{{i}}":{"type":"logical","database":"shop","plugin":"pgoutput"}
                 """)) + "}}";
-        Assert.Null(UnsupportedSettings.Refusal(Config(SlotPositions.Capacity), "{}"));
-        Assert.Contains("remove another logical slot first", UnsupportedSettings.Refusal(Config(SlotPositions.Capacity + 1), Config(SlotPositions.Capacity)));
+        Assert.Null(UnsupportedSettings.Refusal(Config(Limits.SlotPositionCapacity), "{}"));
+        Assert.Contains("remove another logical slot first", UnsupportedSettings.Refusal(Config(Limits.SlotPositionCapacity + 1), Config(Limits.SlotPositionCapacity)));
     }
 
     [Theory]

@@ -1,9 +1,7 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
@@ -31,7 +29,7 @@ public sealed class FenceReportTests
     private static FenceFacts Fence(TestCluster cluster, long atUnixMs) =>
         new(cluster.Lease.Epoch, atUnixMs, "its lease ended and nobody had renewed it", 12, 3, 20, 0);
 
-    private static void Raise(TestCluster cluster) => cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.FencesReportedLevel));
+    private static void Raise(TestCluster cluster) => cluster.Accept(new RaiseFeatureLevel(FeatureLevels.FencesReportedLevel));
 
     private static RaftLeaderDuty[] Decide(TestCluster cluster) =>
         [.. RaftLeaderDuties.Decide(B, cluster.State, ExpiryTimers.Empty.Observe(cluster.State, 1000), 1000, 0)
@@ -48,9 +46,9 @@ public sealed class FenceReportTests
         cluster.Refuse(OutcomeCode.FeatureLevel, new ReportFenced(A, fence));
         Assert.Empty(Decide(cluster));
         foreach (string name in new[] { "a", "b" })
-            cluster.Accept(new TouchMember(new(name), TestCluster.Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
+            cluster.Accept(new TouchMember(new(name), TestCluster.Report(name) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         Assert.Empty(Decide(cluster));
-        cluster.Accept(new TouchMember(new("c"), TestCluster.Report("c") with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
+        cluster.Accept(new TouchMember(new("c"), TestCluster.Report("c") with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         cluster.Accept(Assert.Single(Decide(cluster)).Command);
         Assert.Empty(Decide(cluster));
         Assert.Equal(new ReportFenced(A, fence), RoutineProposals.Fenced(View(cluster, fence)));

@@ -1,10 +1,8 @@
 using System.Reflection;
 using System.Text;
 using System.Text.Json;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -30,7 +28,7 @@ public sealed class GroundsTests
     [Fact]
     public void A_state_of_an_earlier_level_keeps_sentences_and_a_later_one_codes()
     {
-        TestCluster earlier = AtLevel(ClusterStateMachine.GroundsLevel - 1), later = AtLevel(ClusterStateMachine.GroundsLevel);
+        TestCluster earlier = AtLevel(FeatureLevels.GroundsLevel - 1), later = AtLevel(FeatureLevels.GroundsLevel);
         foreach (TestCluster cluster in new[] { earlier, later })
         {
             cluster.Refuse(OutcomeCode.StaleEpoch, new RenewLeader(new(1, 3), A, 10_000, false, default, []));
@@ -51,7 +49,7 @@ public sealed class GroundsTests
     [Fact]
     public void Whoever_asks_for_events_reads_sentences()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.GroundsLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.GroundsLevel);
         cluster.Expire();
         string told = JsonSerializer.Serialize(cluster.State.Events[^1], StateJson.Told.EventRecord);
         Assert.Contains("\"detail\":\"a did not renew its lease for 10000 ms\"", told);
@@ -62,7 +60,7 @@ public sealed class GroundsTests
     [Fact]
     public void A_refused_configuration_is_kept_by_place_and_kind()
     {
-        TestCluster cluster = AtLevel(ClusterStateMachine.GroundsLevel);
+        TestCluster cluster = AtLevel(FeatureLevels.GroundsLevel);
         cluster.Refuse(OutcomeCode.InvalidConfiguration, new PatchConfig("""{"ttl":"soon","nonsense":1}""", 0));
         Assert.Equal("The configuration is invalid: ttl WrongType, nonsense UnknownKey.", cluster.Last.Outcome.Reason);
     }

@@ -1,6 +1,5 @@
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

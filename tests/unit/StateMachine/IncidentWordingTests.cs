@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;

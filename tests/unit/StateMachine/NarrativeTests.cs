@@ -3,7 +3,6 @@ using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;

@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
@@ -27,13 +25,13 @@ public sealed class NodeModeTests
     {
         TestCluster cluster = TestCluster.LedWith(config, "a", "b", "c");
         foreach (string name in new[] { "a", "b", "c" }) cluster.Accept(new TouchMember(new(name), Report(name)));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ModesLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ModesLevel));
         return cluster;
     }
 
     private static MemberReport Report(string name) => TestCluster.Report(name) with
     {
-        FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+        FeatureLevel = FeatureLevels.SupportedFeatureLevel,
         Role = name == "a" ? PostgresRole.Primary : PostgresRole.Replica,
         ReplicationState = name == "a" ? "" : "streaming",
         ReceiveLsn = name == "a" ? default : new(1000),

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.StateMachine.Memory;
-using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;

@@ -1,8 +1,8 @@
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Failsafe;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -116,7 +116,7 @@ public sealed class NonVoterTests
         TestCluster cluster = Cluster("""{"failsafe_mode": true}""");
         Assert.Equal(["a", "b", "c"], FailsafeRules.Topology(TestCluster.Holding(cluster.View(A)))!.Topology.Keys.Select(static name => name.Value));
         Assert.Null(StallRules.TargetOf(cluster.View(D)));
-        Assert.Equal(["b", "c"], StallRules.Witnesses(cluster.State).Select(static member => member.Name.Value));
+        Assert.Equal(["b", "c"], StallLimits.Witnesses(cluster.State).Select(static member => member.Name.Value));
     }
 
     [Theory]
@@ -160,7 +160,7 @@ public sealed class NonVoterTests
     public void Routine_entries_are_batched_and_others_are_urgent()
     {
         TestCluster cluster = Cluster();
-        bool IsUrgent(Command command) => cluster.Accept(command).IsAccepted && NonVoterRules.IsUrgent(command, cluster.Last);
+        bool IsUrgent(Command command) => cluster.Accept(command).IsAccepted && CommandUrgency.IsUrgent(command, cluster.Last);
         Assert.False(IsUrgent(new TouchMember(A, TestCluster.Report("a"))));
         Assert.False(IsUrgent(new TouchMember(D, TestCluster.Report("d") with { State = PostgresState.Crashed })));
         Assert.True(IsUrgent(new TouchMember(A, TestCluster.Report("a") with { State = PostgresState.Crashed })));

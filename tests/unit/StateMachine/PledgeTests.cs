@@ -1,10 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Node;
@@ -29,8 +27,8 @@ public sealed class PledgeTests
         foreach (string name in (string[])["a", "b", "c"])
             cluster.Accept(
                 new TouchMember(new(name),
-                    TestCluster.Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming" }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.PledgesLevel));
+                    TestCluster.Report(name) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming" }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.PledgesLevel));
         cluster.Accept(new PatchConfig(configuration, 0));
         cluster.Accept(cluster.Sync(quorum, "b", "c"));
         return cluster;
@@ -319,7 +317,7 @@ public sealed class PledgeTests
         var pulse = new StandbyPulse(new(1000), Now, false, 0) { ReachedMs = Now - reachedAgoMs, TriedMs = Now - reachedAgoMs };
         view = view with { Names = new("ANY 1 (\"b\",\"c\")", true), Sync = view.Sync with { Pulses = view.Sync.Pulses.Add(B, pulse) } };
         Assert.Equal(isSilenced, PledgeRules.IsSilenced(view));
-        Assert.Equal(renewedAgoMs > 1_000, StandbyPulse.Doubted(view) == B);
+        Assert.Equal(renewedAgoMs > 1_000, PledgeRules.Doubted(view) == B);
     }
 
     [Theory]

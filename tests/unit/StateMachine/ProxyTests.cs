@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
@@ -28,8 +27,8 @@ public sealed class ProxyTests
         Assert.DoesNotContain("proxy_url", System.Text.Encoding.UTF8.GetString(SnapshotCodec.Encode(cluster.State)));
 
         foreach (string name in new[] { "a", "b" })
-            cluster.Accept(new TouchMember(new(name), Report(name) with { FeatureLevel = ClusterStateMachine.ProxyToldLevel }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ProxyToldLevel));
+            cluster.Accept(new TouchMember(new(name), Report(name) with { FeatureLevel = FeatureLevels.ProxyToldLevel }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ProxyToldLevel));
         Assert.Null(RoutineProposals.Proxy(View(cluster, "")));
         cluster.Accept(RoutineProposals.Proxy(View(cluster, "postgres://a:6432/postgres"))!);
         Assert.Null(RoutineProposals.Proxy(View(cluster, "postgres://a:6432/postgres")));

@@ -1,10 +1,10 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Replicas;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 

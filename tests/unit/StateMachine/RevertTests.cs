@@ -1,10 +1,8 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
@@ -43,7 +41,7 @@ public sealed class RevertTests
         MemberReport report = TestCluster.Report(name) with
         {
             Role = name == "a" ? PostgresRole.Primary : PostgresRole.Replica,
-            FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+            FeatureLevel = FeatureLevels.SupportedFeatureLevel,
             Flushed = At(flushed),
         };
         cluster.Accept(new TouchMember(new(name), change?.Invoke(report) ?? report));
@@ -337,7 +335,7 @@ public sealed class RevertTests
     public void Stopped_primary_adopted_by_a_standby_cluster_is_not_granted_leadership()
     {
         TestCluster cluster = TestCluster.Registered("a");
-        cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
+        cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         cluster.Accept(new ClaimInitialization(A, 0, true, 1, 30_000));
         NodeView view = View(cluster, A, 5000, isClean: true) with { BootstrapConfigJson = """{"standby_cluster":{"host":"far"}}""" };
         cluster.Accept(Assert.IsType<Propose>(EffectOf(view)).Command);

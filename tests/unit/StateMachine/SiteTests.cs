@@ -1,8 +1,7 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -20,7 +19,7 @@ public sealed class SiteTests
             {
                 TagsJson = $$"""{"$site":"{{site}}","failover_priority":{{priority}}}""",
                 ReplicationState = "streaming",
-                FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+                FeatureLevel = FeatureLevels.SupportedFeatureLevel,
             }));
         }
         if (level > 0) cluster.Accept(new RaiseFeatureLevel(level));
@@ -28,9 +27,9 @@ public sealed class SiteTests
     }
 
     [Theory]
-    [InlineData(ClusterStateMachine.SitesLevel, 100, "b", "election.by-site")]
-    [InlineData(ClusterStateMachine.SupportedFeatureLevel, 100, "b", "election.by-site")]
-    [InlineData(ClusterStateMachine.SitesLevel, 101, "c", "election.by-end-of-wal")]
+    [InlineData(FeatureLevels.SitesLevel, 100, "b", "election.by-site")]
+    [InlineData(FeatureLevels.SupportedFeatureLevel, 100, "b", "election.by-site")]
+    [InlineData(FeatureLevels.SitesLevel, 101, "c", "election.by-end-of-wal")]
     [InlineData(0, 100, "c", "election.by-priority")]
     public void An_election_prefers_the_former_primarys_site_among_equals_and_says_so(int level, ulong remoteEnd, string winner, string rule)
     {
@@ -47,7 +46,7 @@ public sealed class SiteTests
     [Fact]
     public void A_switchover_stays_in_the_site_or_goes_to_the_one_that_is_named()
     {
-        TestCluster cluster = Cluster(ClusterStateMachine.SitesLevel, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
+        TestCluster cluster = Cluster(FeatureLevels.SitesLevel, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
         NodeName? To(string? site) => SwitchoverRules.Choose(cluster.State, new("a"), null, new(1), true, site).Candidate;
         Assert.Equal(("b", "c", null), (To(null)?.Value, To("west")?.Value, To("north")?.Value));
     }

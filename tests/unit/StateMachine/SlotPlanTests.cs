@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -21,7 +20,7 @@ public sealed class SlotPlanTests
     {
         TestCluster cluster = TestCluster.Led("a", "b", "c");
         foreach (string name in (string[])["a", "b", "c"]) cluster.Accept(new TouchMember(new(name), Report(name)));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
         cluster.Accept(new ReplaceConfig(config, 0));
         return cluster;
     }
@@ -35,7 +34,7 @@ public sealed class SlotPlanTests
         }));
 
     private static MemberReport Report(string name, uint timeline = 1) =>
-        TestCluster.Report(name, timeline) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel };
+        TestCluster.Report(name, timeline) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel };
 
     private static ReplicationSlot Slot(string name, ulong? restart = 1000, bool active = false) =>
         new(name, true, null, null, active, restart is { } at ? new Lsn(at) : null, null, "reserved");
@@ -89,7 +88,7 @@ public sealed class SlotPlanTests
         cluster.Accept(new RemovePeer(C));
         Assert.Null(cluster.State.FormerSlots);
         foreach (string name in (string[])["a", "b"]) cluster.Accept(new TouchMember(new(name), Report(name)));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
         Assert.Equal("b keep Needed; c drop Former", Plan(View(cluster, "a", Slot("b"), Slot("c"))));
     }
 

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json.Serialization.Metadata;
-using Patroni.Raft.StateMachine.Codecs;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.State;
 using Xunit;
 

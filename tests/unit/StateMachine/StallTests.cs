@@ -3,13 +3,11 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -294,7 +292,7 @@ public sealed class StallTests
     public void Setting_is_refused_below_its_feature_level_as_earlier_versions_refuse_it()
     {
         const string json = """{"primary_stall_timeout":20}""";
-        Assert.Equal(ConfigurationProblemKind.UnknownKey, Assert.Single(DynamicConfiguration.Validate(json, StallRules.Level - 1)).Kind);
+        Assert.Equal(ConfigurationProblemKind.UnknownKey, Assert.Single(DynamicConfiguration.Validate(json, FeatureLevels.StallsLevel - 1)).Kind);
         Assert.Empty(DynamicConfiguration.Validate(json));
     }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -31,8 +30,8 @@ public sealed class StandbyClusterTests
             cluster.Accept(
                 new TouchMember(
                     name, Report(name.Value) with
-                    { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+                    { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
     }
 
     private static NodeAction ActionOf(Decision decision) => Assert.IsType<RunAction>(Assert.Single(decision.Effects)).Action;
@@ -155,7 +154,7 @@ public sealed class StandbyClusterTests
         Assert.Equal("far", Assert.IsType<InitializeAction>(ActionOf(NodeDecisions.Decide(view))).StandbyOf!.Remote!.Host);
         Assert.Null(Assert.IsType<InitializeAction>(ActionOf(NodeDecisions.Decide(view with { BootstrapConfigJson = "{}" }))).StandbyOf);
         foreach (string name in new[] { "a", "b" })
-            young.Accept(new TouchMember(new(name), new() { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
+            young.Accept(new TouchMember(new(name), new() { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         young.Accept(new CompleteInitialization(claim, A, SystemIdentifier, false, Section));
         Assert.True(young.State is { IsStandbyCluster: true, Leadership: Vacant } && DemotionToken.Of(young.State) is null);
     }

@@ -1,8 +1,6 @@
 using System.Text;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
@@ -120,8 +118,8 @@ public sealed class SyncEventTests
     {
         TestCluster cluster = TestCluster.LedWith(Strict, "a", "b", "c");
         foreach (Member member in cluster.State.Members.Values)
-            cluster.Accept(new TouchMember(member.Name, member.Report with { FeatureLevel = ClusterStateMachine.SyncReasonsLevel - 1 }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SyncReasonsLevel - 1));
+            cluster.Accept(new TouchMember(member.Name, member.Report with { FeatureLevel = FeatureLevels.SyncReasonsLevel - 1 }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SyncReasonsLevel - 1));
         cluster.Accept(cluster.Sync(0, "b"));
         Assert.Null(SyncKeeper.BlockedNews(Primary(cluster), new(1, 1, "", 0, 0)));
         var change = Assert.IsType<SetSyncState>(Next(Primary(cluster, Row("b")) with { Names = new("", true) }).Command);

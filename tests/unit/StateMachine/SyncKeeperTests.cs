@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -26,8 +25,8 @@ public sealed class SyncKeeperTests
         foreach (string name in (string[])["a", "b", "c"])
             cluster.Accept(
                 new TouchMember(new(name),
-                    TestCluster.Report(name) with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming" }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SynchronousLevel));
+                    TestCluster.Report(name) with { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming" }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SynchronousLevel));
         return cluster;
     }
 

@@ -2,10 +2,10 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -24,8 +24,8 @@ public sealed class SynchronousTests
             cluster.Accept(
                 new TouchMember(new(name),
                     TestCluster.Report(name) with
-                    { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SynchronousLevel));
+                    { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SynchronousLevel));
         cluster.Accept(cluster.Sync(quorum, standbys));
         return cluster;
     }

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Events;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
@@ -126,8 +124,8 @@ internal sealed class TestCluster
     public TestCluster Upgraded()
     {
         foreach (Member member in State.Members.Values)
-            Accept(new TouchMember(member.Name, member.Report with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel }));
-        Accept(new RaiseFeatureLevel(ClusterStateMachine.SupportedFeatureLevel));
+            Accept(new TouchMember(member.Name, member.Report with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
+        Accept(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
         return this;
     }
 

@@ -1,0 +1,91 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>
+/// What bars a node from leadership however much WAL it has. One rulebook for whoever asks: the API and the command line before a handover, the primary before
+/// it stops for a candidate, and the election when it closes, so that no primary stops for a node that cannot win.
+/// </summary>
+public static class Fitness
+{
+    /// <summary>The refusal, or null.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="node">The node.</param>
+    /// <param name="data">The life of its data.</param>
+    public static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, NodeName node, Incarnation data) =>
+        Fenced(state, node) ?? OutsideTopology(state, node) ?? Reverted(state, node) ?? NotSynchronous(state, node, data);
+
+    /// <summary>The refusal of WAL that does not grow out of the newest recorded promotion, or null.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="timeline">The node's timeline; one that is not known is not judged.</param>
+    /// <param name="history">The history of that timeline; null where only a report is known, which has none: the number alone is judged then.</param>
+    public static (VerdictRule Rule, Grounds Why)? OffLineage(ClusterState state, TimelineId timeline, ImmutableArray<TimelineFork>? history)
+    {
+        // The timelines of a standby cluster are made elsewhere, and the log hears of them late.
+        if (state.IsStandbyCluster || !timeline.IsKnown || state.LatestPromotion is not { } promotion) return null;
+        if (timeline < promotion.Timeline) return (VerdictRule.Lineage, Why.PromotionMissing.Of(timeline, promotion.Node, promotion.Timeline));
+        if (history is not { } forks) return null;
+        if (timeline > promotion.Timeline && !forks.Any(fork => fork.Timeline == promotion.Timeline))
+            return (VerdictRule.Lineage, Why.TimelineMissing.Of(timeline, promotion.Timeline));
+        if (promotion.ParentTimeline.IsKnown && !forks.Any(fork => fork.Timeline == promotion.ParentTimeline && fork.SwitchLsn == promotion.ForkLsn))
+            return (VerdictRule.Lineage, Why.OtherFork.Of(promotion.ParentTimeline, promotion.ForkLsn, promotion.Node));
+        return null;
+    }
+
+    /// <summary>Why a member would decline every election, by what it reports; null when it would stand.</summary>
+    public static string? WhyDeclines(MemberReport report) =>
+        report.DiskTrouble.Length > 0 ? report.DiskTrouble
+        : MemberTags.Of(report).FailoverPriority <= 0 ? "nofailover is set"
+        : report.WatchdogFailed ? "not watchdog capable"
+        : null;
+
+    /// <summary>Whether an operator fenced the node.</summary>
+    public static bool IsFenced(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) is { Fence: not null };
+
+    private static (VerdictRule, Grounds)? Fenced(ClusterState state, NodeName node) => IsFenced(state, node) ? (VerdictRule.Fenced, Why.Fenced.Of()) : null;
+
+    /// <summary>
+    /// Data that went back in time leads only if an operator accepts the loss. A refilled copy has reached its mark again, which is enough in asynchronous
+    /// mode. In synchronous mode the former primary is electable because it has every commit, and a refilled copy cannot prove that.
+    /// </summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="node">The node.</param>
+    /// <param name="continuity">What its candidacy says, which may be newer than its report.</param>
+    internal static (VerdictRule, Grounds)? Reverted(ClusterState state, NodeName node, DataContinuity continuity = default) =>
+        (continuity == DataContinuity.Reverted || (continuity == DataContinuity.Refilled && state.Sync.Leader is not null)
+            || state.Members.GetValueOrDefault(node) is { Report.IsReverted: true }) && !AcceptsDataLoss(state, node)
+            ? (VerdictRule.Reverted, Why.Reverted.Of())
+            : null;
+
+    /// <summary>A primary without quorum may go on as long as this topology promises not to stand; nobody outside of it promised anything.</summary>
+    private static (VerdictRule, Grounds)? OutsideTopology(ClusterState state, NodeName node) =>
+        state.FailsafeTopology.IsEmpty || state.FailsafeTopology.ContainsKey(node)
+            ? null
+            : (VerdictRule.Failsafe, Why.OutsideTopology.Of());
+
+    /// <summary>Whether an operator wants this very node to lead, and takes the loss of acknowledged commits for it.</summary>
+    internal static bool AcceptsDataLoss(ClusterState state, NodeName node) => state.Handover is { AcceptsDataLoss: true } && IsWanted(state, node);
+
+    /// <summary>Whether an operator asks for a failover to this very node.</summary>
+    internal static bool IsWanted(ClusterState state, NodeName node) =>
+        state.Handover is { Kind: HandoverKind.Failover, Candidate: { } candidate } && candidate == node;
+
+    /// <summary>In synchronous mode only the set and the primary it belongs to may hold every acknowledged commit.</summary>
+    private static (VerdictRule, Grounds)? NotSynchronous(ClusterState state, NodeName node, Incarnation data) =>
+        state.Sync.Leader is not { } leader || state.Sync.Covers(node, data) || AcceptsDataLoss(state, node)
+            ? null
+            : (VerdictRule.NotSynchronous, Why.NotSynchronous.Of(leader));
+
+    /// <summary>What rules a member out whatever the primary sees of it; null when nothing does.</summary>
+    internal static SyncReason? WhyUnable(Member member) =>
+        member.Fence is not null ? SyncReason.Fenced
+        : member.Presence != MemberPresence.Alive ? SyncReason.Silent
+        : MemberTags.Of(member.Report).SyncPriority <= 0 ? SyncReason.NoSync
+        : member.Report.Incarnation == Incarnation.None ? SyncReason.OtherData
+        // Whoever streams under the name of a standby that does not run is somebody else, a pg_receivewal for example: what it confirms no node has.
+        : member.Report is not { State: PostgresState.Running, Role: PostgresRole.Replica } ? SyncReason.Stopped
+        : null;
+}

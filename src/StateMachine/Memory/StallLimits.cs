@@ -1,0 +1,71 @@
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Memory;
+
+/// <summary>The conditions and time limits by which a stall of the leader is measured.</summary>
+public static class StallLimits
+{
+    internal const long ShortestDefaultMs = 15_000, LongestIntervalMs = 5_000, ReportAfterMs = 3_000, BackoffWindowMs = 600_000, EarlyCrashMs = 30_000;
+
+    internal const int Crashes = 5, LongestBackoff = 4;
+
+    /// <summary>The leader whose port is probed, or null. A standby leader is probed only by its own agent.</summary>
+    public static ProbeTarget? Target(ClusterState state) => state is { FeatureLevel: >= FeatureLevels.StallsLevel, Leadership: Led led }
+        ? new(led.Lease.Holder, led.Lease.Epoch, IntervalMs(state.Settings))
+        : null;
+
+    /// <summary>The standbys must have reported a lost primary before the primary drops a silent synchronous standby, which takes a ttl.</summary>
+    internal static long IntervalMs(DynamicConfiguration settings) => Math.Min(settings.TtlMs / 4, LongestIntervalMs);
+
+    /// <summary>The members that probe the leader and still report.</summary>
+    internal static IEnumerable<Member> Witnesses(ClusterState state) => state.Members.Values.Where(member =>
+        member.Name != state.Leader && member.Presence == MemberPresence.Alive && !state.IsNonVoter(member.Name)
+        && MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null });
+
+    /// <summary>Whether there is a witness, and none can connect.</summary>
+    internal static bool IsUnreachable(ClusterState state)
+    {
+        foreach ((_, Member member) in state.Members)
+            if (member.Report.CannotReachLeader) return Witnesses(state).Any() && Witnesses(state).All(static witness => witness.Report.CannotReachLeader);
+        return false;
+    }
+
+    /// <summary>Without a quorum the reports are out of date, and no other member can be elected.</summary>
+    internal static bool HasQuorum(NodeView view, long renewedMs) =>
+        view.StateIsCurrent && view.NowMs - renewedMs <= view.State.Settings.RenewalIntervalMs + view.State.Settings.RetryTimeoutMs;
+
+    /// <summary>How many crashes within <see cref="StallTracker.CrashWindowMs"/> are a crash loop.</summary>
+    internal static int CrashLimit(NodeView view) => Crashes << Backoff(view);
+
+    /// <summary>Whether a shutdown still has time. After the timeout it becomes a fast shutdown, which gets the same time again.</summary>
+    internal static bool AwaitsShutdown(NodeView view, StallTracker stall) => stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(view);
+
+    /// <summary>Why the operator has to act, or null.</summary>
+    internal static string? WhyNothingIsDone(NodeView view) =>
+        view.State.Settings.Pause ? "the cluster is paused" : view.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
+
+    /// <inheritdoc cref="TimeoutMs"/>
+    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings);
+
+    /// <summary>How long a stall may last. With 0 nothing is replaced, but health checks still fail after the default time.</summary>
+    internal static long TimeoutMs(DynamicConfiguration settings) =>
+        settings.PrimaryStallTimeoutMs is > 0 and var configured ? configured : Math.Max(settings.TtlMs, ShortestDefaultMs);
+
+    /// <summary>
+    /// A statement that crashes one primary crashes the next as soon as its client reconnects. From the third failover
+    /// within ten minutes on, such a successor needs twice the crashes each time, and serves clients between them.
+    /// The other causes do not back off, because no new client commits while they last.
+    /// </summary>
+    private static int Backoff(NodeView view)
+    {
+        EventRecord[] recent = [.. view.State.Events.Where(record =>
+            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs)];
+        return recent is [.., var last] && view.Stall.FirstCrashUnixMs - last.UnixMs < EarlyCrashMs
+            ? Math.Min(recent.Length - 1, LongestBackoff)
+            : 0;
+    }
+}

@@ -1,0 +1,154 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Memory;
+
+/// <summary>
+/// How far this agent has come with the member's task in the running operation. An agent that restarts repeats the task. That
+/// is harmless for a restart, and a re-clone names the incarnation that it may remove.
+/// </summary>
+/// <param name="Task">The task as the log has it; it stays here after the operation has moved on.</param>
+/// <param name="SinceMs">When this agent first saw the task, CLOCK_BOOTTIME milliseconds.</param>
+public sealed record TaskTracker(MemberTask Task, long SinceMs)
+{
+    /// <summary>PostgreSQL's sessions see a reload a moment after the signal.</summary>
+    private const long SettleMs = 300;
+
+    /// <summary>How long a re-clone waits behind another problem, and a check for a remote primary that does not answer.</summary>
+    private const long BlockedMs = 2_000, RemoteMs = 6_000;
+
+    /// <summary>A member whose re-clone failed works as before, so the problem does not last until the next request.</summary>
+    private const long ProblemMs = 600_000;
+
+    /// <summary>Whether the running operation still waits for the task.</summary>
+    public bool IsOpen { get; private init; }
+
+    private bool HasInterrupted { get; init; }
+
+    private bool HasBegun { get; init; }
+
+    private bool HasRestarted { get; init; }
+
+    private string CloneFailure { get; init; } = "";
+
+    private (string Reason, long AtMs)? Failure { get; init; }
+
+    /// <summary>When the member was last busy or had not applied the configuration.</summary>
+    private long UnsettledMs { get; init; } = SinceMs;
+
+    /// <summary>Takes note of the member's task.</summary>
+    internal static TaskTracker? Observe(TaskTracker? known, NodeView world, bool isConfigured)
+    {
+        if (!world.StateIsCurrent || world.State.Operation?.Step.TaskOf(world.Self) is not { IsOpen: true } task)
+            return known is { IsOpen: true } ? known with { IsOpen = false } : known;
+        TaskTracker tracker = known?.Task.Index == task.Index ? known : new(task, world.NowMs);
+        return tracker with
+        {
+            Task = task,
+            IsOpen = true,
+            HasBegun = tracker.HasBegun || task.State == TaskState.Begun,
+            UnsettledMs = world.IsBusy || !isConfigured ? world.NowMs : tracker.UnsettledMs,
+        };
+    }
+
+    /// <summary>Adds the task to what operators ask of the node. A direct request goes first.</summary>
+    internal NodeView Ask(NodeView world)
+    {
+        if (!IsOpen || Failure is not null) return world;
+        if (Task.Reclones)
+            world = world with { IsCloneAsked = world.IsCloneAsked || HasBegun, CloneFromLeader = world.CloneFromLeader
+                || Task.Kind == TaskKind.RecloneFromLeader };
+        return HasBegun || world.Request != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
+            ? world
+            : world with { Request = Request, RequestedBy = Task };
+    }
+
+    /// <summary>Takes note of the turn's decision, and adds what the task needs beside it.</summary>
+    internal (TaskTracker Tracker, Effect? Effect) After(Decision decision, NodeView view)
+    {
+        if (!IsOpen || Failure is not null) return (this, null);
+        if (Task.Kind == TaskKind.CheckRemote) return (this, RemoteSeen(view) is null ? new LookAtRemote() : null);
+        if (view.RequestedBy is null) return (this, null);
+        if (decision.Effects.OfType<RefuseRequest>().FirstOrDefault() is { } refusal) return (Fail(refusal.Reason, view.NowMs), null);
+        if (Task.Interrupts && !HasInterrupted) return (this with { HasInterrupted = true }, view.RunningAction is null ? null : new CancelAction());
+        return Task.Reclones && decision.IsTrouble && view.NowMs - UnsettledMs > BlockedMs
+            ? (Fail($"reinitialize was not started: {decision.Reason}", view.NowMs), null)
+            : (this, null);
+    }
+
+    internal TaskTracker Before(NodeAction action) => IsOpen && action.Fulfils(Request) ? this with { HasBegun = true } : this;
+
+    internal TaskTracker After(ActionResult ended)
+    {
+        if (!IsOpen || !HasBegun || Failure is not null) return this;
+        return (Task.Reclones, ended.Kind, ended.Succeeded) switch
+        {
+            (false, ActionKind.Restart, true) => this with { HasRestarted = true },
+            (false, ActionKind.Restart, false) => Fail($"restart failed: {ended.Reason}", ended.EndedMs),
+            (true, ActionKind.RemoveData, false) => Fail($"reinitialize failed: {ended.Reason}", ended.EndedMs),
+            (true, ActionKind.Clone, false) => this with { CloneFailure = ended.Reason },
+            (true, ActionKind.StartStandby, true) when CloneFailure.Length > 0 => Fail($"reinitialize failed: {CloneFailure}", ended.EndedMs),
+            (true, ActionKind.Clone, true) => this with { CloneFailure = "" },
+            _ => this,
+        };
+    }
+
+    /// <summary>The report that is due, or null.</summary>
+    internal ReportTask? Report(NodeView view, long lookedMs, string? rejectedSettings)
+    {
+        if (!IsOpen) return null;
+        (TaskState state, string reason) = Failure is { } failure ? (TaskState.Failed, failure.Reason) : Progress(view, lookedMs, rejectedSettings);
+        return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason) : null;
+    }
+
+    /// <summary>The problem of a re-clone that failed recently, or null.</summary>
+    internal MemberProblem? Problem(NodeView world) =>
+        Task.Reclones && Failure is { } failure && world.NowMs - failure.AtMs < ProblemMs && !world.IsCloneAsked && !HasOtherData(world)
+            ? new(ProblemCodes.ReinitFailed, $"{failure.Reason}; the old data was kept. Fix the cause and run reinit again")
+            : null;
+
+    private NodeRequest Request => Task.Kind switch
+    {
+        TaskKind.RestartReplica or TaskKind.RestartLeader => NodeRequest.Restart,
+        TaskKind.Reclone or TaskKind.RecloneFromLeader => NodeRequest.Reinitialize,
+        _ => NodeRequest.None,
+    };
+
+    private TaskTracker Fail(string reason, long nowMs) => this with { Failure = (reason, nowMs) };
+
+    private bool HasOtherData(NodeView view) => Task.Reclones && view.Data is PresentData data && data.Incarnation != Task.Incarnation;
+
+    private RemoteSight? RemoteSeen(NodeView view) => view.Remote is { } remote && remote.SeenMs > SinceMs ? remote : null;
+
+    private (TaskState State, string Reason) Progress(NodeView view, long lookedMs, string? rejectedSettings)
+    {
+        bool runs = !view.IsBusy && view.Server is PrimaryServer or StandbyServer;
+        if (Task.Reclones) return RecloneProgress(view, runs);
+        if (Task.Kind == TaskKind.CheckRemote)
+        {
+            if (RemoteSeen(view) is { IsWritable: true } remote && remote.SystemIdentifier == view.State.SystemIdentifier)
+                return (TaskState.Failed, "the remote primary accepts writes again, so a promotion would cause split brain. Run demote-cluster there again");
+            return (RemoteSeen(view) is not null || view.NowMs - SinceMs > RemoteMs ? TaskState.Done : TaskState.Pending, "");
+        }
+        bool isComplete = Task.Kind == TaskKind.Verify ? lookedMs - UnsettledMs >= SettleMs && HasReplayed(view) : HasRestarted;
+        if (!runs || !isComplete) return (TaskState.Pending, "");
+        // PostgreSQL runs, but with its previous settings. A position is awaited regardless of the settings.
+        return rejectedSettings is { } rejected && !Task.Position.IsValid ? (TaskState.Failed, rejected) : (TaskState.Done, "");
+    }
+
+    private (TaskState State, string Reason) RecloneProgress(NodeView view, bool runs)
+    {
+        bool isReplacing = HasBegun && (view.RunningAction == ActionKind.Clone || view.Data is NoData);
+        if (!HasOtherData(view)) return (isReplacing ? TaskState.Begun : TaskState.Pending, "");
+        if (HasBegun) return (runs ? TaskState.Done : TaskState.Begun, "");
+        // An earlier run of the agent, a rewind or an operator has replaced the data that the task names.
+        return (TaskState.Failed, "reinitialize was not started, because the data was replaced after the request");
+    }
+
+    /// <summary>A delayed standby only has to receive the WAL, and a standby without streaming replication gets it later from the archive.</summary>
+    private bool HasReplayed(NodeView view) => view.Server is not StandbyServer standby || view.Traits.NoStream
+        || (standby.AppliesLate ? view.Report.ReachedLsn : (Lsn)standby.ReplayLsn) >= Task.Position;
+}

@@ -1,0 +1,73 @@
+namespace Patroni.Raft.StateMachine.Values;
+
+/// <summary>The feature levels of the replicated state. A change of stored bytes takes effect only from its level.</summary>
+public static class FeatureLevels
+{
+    /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
+    public const int SupportedFeatureLevel = 7;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.ReportFenced"/>.</summary>
+    public const int FencesReportedLevel = 2;
+
+    /// <summary>The feature level from which timings that do not fit together are accepted and fitted, see <see cref="Configuration.LeaseTimings.Fit"/>.</summary>
+    public const int TimingsFittedLevel = 3;
+
+    /// <summary>
+    /// The feature level from which timings shorter than can be kept are accepted and raised, and <c>standby_cluster</c>, which earlier versions accepted
+    /// without following anybody, relaxes no check.
+    /// </summary>
+    public const int ShortTimingsRaisedLevel = 4;
+
+    /// <summary>The feature level from which the log knows <see cref="StateMachine.Apply.ClusterStateMachine.TellProxy"/>.</summary>
+    public const int ProxyToldLevel = 4;
+
+    /// <summary>The feature level from which an election prefers the site of the former primary among equals.</summary>
+    public const int SitesLevel = 4;
+
+    /// <summary>The feature level from which the log keeps the synchronous set over elections, and the primary fills it.</summary>
+    public const int SynchronousLevel = 5;
+
+    /// <summary>The feature level from which the state keeps reasons as codes and values (<see cref="Reasons.Grounds"/>), no longer as sentences.</summary>
+    public const int GroundsLevel = 5;
+
+    /// <summary>
+    /// The feature level from which the log knows <see cref="StateMachine.Apply.ClusterStateMachine.ReleaseMemberSlot"/>, which slots the cluster has made, and Patroni's short form of a permanent
+    /// slot.
+    /// </summary>
+    public const int SlotsLevel = 5;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.PledgeDetached"/> and <c>synchronous_fast_failover</c>.</summary>
+    public const int PledgesLevel = 5;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.FollowRemote"/>, and <c>standby_cluster</c> has an effect.</summary>
+    public const int StandbyClusterLevel = 5;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.SetNodeMode"/>.</summary>
+    public const int ModesLevel = 5;
+
+    /// <summary>The feature level from which the log knows who asked for a change, and keeps former configurations.</summary>
+    public const int AuditLevel = 5;
+
+    /// <summary>
+    /// The feature level from which the log remembers the promotions of a removed cluster and which nodes people removed, lets an operator's newer word count
+    /// while nobody leads, and tells what keeps happening to a member once an hour.
+    /// </summary>
+    public const int LongMemoryLevel = 5;
+
+    /// <summary>The feature level from which the log knows <see cref="StateMachine.Apply.ClusterStateMachine.HoldClients"/>.</summary>
+    public const int ClientsHeldLevel = 5;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.ReportBlocked"/>, and who entered and left the synchronous set, and why.</summary>
+    public const int SyncReasonsLevel = 6;
+
+    /// <summary>
+    /// The feature level from which the log keeps high-water marks and pending promotions, and knows <see cref="Commands.ClaimReclone"/>.
+    /// </summary>
+    public const int DataSafetyLevel = 7;
+
+    /// <summary>The feature level from which the log knows <c>primary_stall_timeout</c>, <see cref="StateMachine.State.VacancyReason.Stalled"/> and the standbys' probes.</summary>
+    public const int StallsLevel = 7;
+
+    /// <summary>The feature level from which a restore may branch off an earlier timeline than the cluster's.</summary>
+    public const int AncestorRestoreLevel = 7;
+}
