@@ -4,6 +4,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
