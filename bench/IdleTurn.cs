@@ -27,7 +27,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
     public static IdleTurn Measure()
     {
         var cluster = new Log();
-        var core = new NodeCore(Self, Proposer, NodeState.Empty);
+        var core = new NodeCore(Self, Proposer, NodeMemory.Empty);
         // Whatever there is to do is done first.
         var now = 10_000L;
         for (var turn = 0; turn < 20; turn++)
@@ -62,7 +62,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
     }
 
     /// <summary>Microseconds of one turn.</summary>
-    private static double Round(NodeCore core, Observed look)
+    private static double Round(NodeCore core, NodeObservation look)
     {
         var started = Stopwatch.GetTimestamp();
         for (var turn = 0; turn < Turns; turn++)
@@ -73,35 +73,37 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
         return Stopwatch.GetElapsedTime(started).TotalMicroseconds / Turns;
     }
 
-    private static Observed Look(ClusterState state, long now) => new()
+    private static NodeObservation Look(ClusterState state, long now) => new()
     {
-        World = new NodeView
-        {
-            Self = Self,
-            RaftAddress = PeerOf(Self).RaftAddress,
-            NowMs = now,
-            UnixNowMs = 0,
-            State = state,
-            StateIsCurrent = true,
-            Data = new PresentData(Data(Self), SystemIdentifier, new(1), false, false, new(1_000)),
-            Server = new PrimaryServer(new(1), new(1_000), new(1), new(500), [])
+        Self = Self,
+        NowMs = now,
+        UnixNowMs = 0,
+        State = state,
+        StateIsCurrent = true,
+        Data = new PresentData(Data(Self), SystemIdentifier, new(1), false, false, new(1_000)),
+        Server = new PrimaryServer(new(1), new(1_000), new(1), new(500), [])
             {
                 Standbys = [.. Names[1..].Select(static name => new ConnectedStandby(name.Value, true, new(1_000), new(1_000), new(1_000)))],
             },
-            Names = new("", false),
-            IsManaged = true,
-            MayBeWritable = true,
-            Traits = new(),
-            Report = Report(Self),
-            Slots = [.. Names[1..].Select(name => new ReplicationSlot(name.Value, true, null, null, true, new Lsn(1_000), null, "reserved"))],
+        Traits = new(),
+        Report = Report(Self),
+        Raft = new()
+        {
+            Address = PeerOf(Self).RaftAddress,
+            Own = PeerOf(Self),
+            Timers = ExpiryTimers.Empty.Observe(state, now),
+            LeadsGroup = true,
+            UnderWay = new HashSet<Command>(),
         },
-        Own = PeerOf(Self),
-        Clock = ExpiryTimers.Empty.Observe(state, now),
-        LeadsGroup = true,
-        Clocks = new(now, now),
-        StartedMs = 0,
-        LookedMs = now,
-        UnderWay = new HashSet<Command>(),
+        Sync = new() { Names = new("", false) },
+        Directory = new() { IsManaged = true },
+        Fencing = new() { IsArmed = true },
+        Slots = new()
+        {
+            All = [.. Names[1..].Select(name => new ReplicationSlot(name.Value, true, null, null, true, new Lsn(1_000), null, "reserved"))],
+        },
+        Agent = new() { Clocks = new(now, now), StartedMs = 0 },
+        Postgres = new() { LookedMs = now },
     };
 
     private static Peer PeerOf(NodeName name) => new(name, $"{name.Value}:7008", $"http://{name.Value}:8008", PeerKind.Data);

@@ -85,7 +85,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         bool dies = world.StepFails();
         if (asPrimary) DataOracle.CheckStartsWritable(node);
         if (asPrimary) Pg.IsManaged = true;
-        if (asPrimary) Pg.Awaited.Write(node.Core.State.FeedStandbys);
+        if (asPrimary) Pg.Awaited.Write(node.Core.State.Slots.FeedStandbys);
         Pg.Launch(asPrimary, upstream);
         int life = Pg.Life;
         long patience = world.Now + 20_000;
@@ -121,7 +121,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         }
         Pg.Mark = new(epoch, Pg.Wal.Timeline);
         yield return Ms(2, 20);
-        Pg.Awaited.Write(node.Core.State.FeedStandbys);
+        Pg.Awaited.Write(node.Core.State.Slots.FeedStandbys);
         Pg.Awaited.Reload();
         // The order may outlive whoever waits for it.
         if (Pg.Life == life) Pg.OrderPromotion(Ms(20, 700));

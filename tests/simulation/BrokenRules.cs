@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests.StateMachine;
 
 namespace Patroni.Raft.Simulation;
 
@@ -27,8 +28,8 @@ internal sealed class BrokenRules(World world, SimNode node)
     private ClusterState State => node.State;
 
     /// <summary>What the node finds on its disk, without the end of its WAL.</summary>
-    public Observed Look(Observed seen) => world.Breaks(Mutation.RevertUnnoticed) && node.Pg.IsReverted && seen.World.Data is PresentData data
-        ? seen with { World = seen.World with { Data = data with { WalEnd = null } } }
+    public NodeObservation Look(NodeObservation seen) => world.Breaks(Mutation.RevertUnnoticed) && node.Pg.IsReverted && seen.Data is PresentData data
+        ? seen with { Data = data with { WalEnd = null } }
         : seen;
 
     /// <summary>What the node knows, without the ground of a rule.</summary>
@@ -39,49 +40,50 @@ internal sealed class BrokenRules(World world, SimNode node)
         return world.Options.Mutation switch
         {
             Mutation.NoDriftMargin or Mutation.NoKillBudget or Mutation.CaptureAfterAccept or Mutation.RetryWithNewCapture =>
-                view with { Lease = Believe(node.Core.State.Lease.Held) },
-            Mutation.RemovedWithoutPermission => view with { Traits = view.Traits with { RemoveDataOnRewindFailure = true } },
+                view.WithLease(Believe(node.Core.State.Lease.Keeper.Held)),
+            Mutation.RemovedWithoutPermission => view.WithTraits(view.Traits with { RemoveDataOnRewindFailure = true }),
             Mutation.RecloneTurnIgnored when State.Recloning is { } other && other.Name != node.Name && State.Members.TryGetValue(node.Name, out Member? own) =>
-                view with
-                {
-                    State = State with
+                view
+                    .WithState(State with
                     {
                         Members = State.Members.SetItem(other.Name, other with { Reclones = null })
                             .SetItem(node.Name, own with { Reclones = node.Pg.Incarnation }),
-                    },
-                },
-            Mutation.MarkCheckOff => view with { Mark = null },
+                    }),
+            Mutation.MarkCheckOff => view.WithMark(null),
             // What it was pointed to under the present leadership stays known: else it would be marked anew for ever.
-            Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.FollowMark?.IsFor(latest) == true) => view with { FollowMark = null },
+            Mutation.FollowMarkOff when !(State.LatestPromotion is { } latest && view.Observed.Directory.FollowMark?.IsFor(latest) == true) =>
+                view.WithFollowMark(null),
             Mutation.RewindBeforeCheckpoint =>
-                view with { State = State.Leadership is Led led && led.Lease.Holder != node.Name ? WithEarlyRewind(led) : State },
-            Mutation.RewindRunTwice when view.Data is UnfinishedData unfinished => view with { Data = unfinished with { MustBeCloned = null } },
-            Mutation.RemoteTimelineDoubted when State.IsStandbyCluster && State.Leader != node.Name => view with { State = State with { Following = null } },
-            Mutation.StandbyLeaderPromoted when State.IsStandbyCluster && State.Leader == node.Name => view with { State = State with { Following = null } },
-            Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent => view with { MayBeWritable = node.MayBeWritable && view.MayBeWritable },
-            Mutation.SlotsMovedToEnd => view with { ToldSlots = [.. view.Slots.Select(static slot => new SlotPosition(slot.Name, new(ulong.MaxValue)))] },
-            Mutation.IgnoredSlotsDropped => view with { State = State with { Config = WithoutIgnoredSlots() } },
-            Mutation.FormerLeaseIgnored => view with { FormerLeaseAtMs = long.MinValue / 2 },
-            Mutation.SynchronousSetNotHeld when view.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
-                view with { Stall = StallTracker.None },
-            Mutation.StuckSenderIgnored when view.Stall.Cause == StallCause.SenderStuck => view with { Stall = StallTracker.None },
-            Mutation.FailingLoginsIgnored when view.Stall.Cause == StallCause.FailingLogins => view with { Stall = StallTracker.None },
-            Mutation.OnlyCopyNotRestarted when StallRules.IsEstablished(view) && !StallRules.FailsOver(view) && view.Stall.Cause == StallCause.NotAccepting =>
-                view with { Stall = StallTracker.None },
-            Mutation.HungStandbyLeaderKept => view with { Stall = StallTracker.None },
-            Mutation.CutOffStandbyLeaderKept => view with { RemoteOutage = null },
+                view.WithState(State.Leadership is Led led && led.Lease.Holder != node.Name ? WithEarlyRewind(led) : State),
+            Mutation.RewindRunTwice when view.Data is UnfinishedData unfinished => view.WithData(unfinished with { MustBeCloned = null }),
+            Mutation.RemoteTimelineDoubted when State.IsStandbyCluster && State.Leader != node.Name => view.WithState(State with { Following = null }),
+            Mutation.StandbyLeaderPromoted when State.IsStandbyCluster && State.Leader == node.Name => view.WithState(State with { Following = null }),
+            Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent => view.WithMayBeWritable(node.MayBeWritable && view.MayBeWritable),
+            Mutation.SlotsMovedToEnd =>
+                view.WithToldSlots([.. view.Observed.Slots.All.Select(static slot => new SlotPosition(slot.Name, new(ulong.MaxValue)))]),
+            Mutation.IgnoredSlotsDropped => view.WithState(State with { Config = WithoutIgnoredSlots() }),
+            Mutation.FormerLeaseIgnored => view.WithFormerLeaseAtMs(long.MinValue / 2),
+            Mutation.SynchronousSetNotHeld when view.Memory.Stall.Cause == StallCause.Unreachable && !StallRules.IsEstablished(view) =>
+                view.WithStall(StallTracker.None),
+            Mutation.StuckSenderIgnored when view.Memory.Stall.Cause == StallCause.SenderStuck => view.WithStall(StallTracker.None),
+            Mutation.FailingLoginsIgnored when view.Memory.Stall.Cause == StallCause.FailingLogins => view.WithStall(StallTracker.None),
+            Mutation.OnlyCopyNotRestarted when StallRules.IsEstablished(view) && !StallRules.FailsOver(view)
+                && view.Memory.Stall.Cause == StallCause.NotAccepting =>
+                view.WithStall(StallTracker.None),
+            Mutation.HungStandbyLeaderKept => view.WithStall(StallTracker.None),
+            Mutation.CutOffStandbyLeaderKept => view.WithRemoteOutage(null),
             Mutation.CatchUpSkipped when State.Leadership is Elected =>
-                view with { State = State with { Events = State.Events.RemoveAll(static record => record.Event is LeaderElected { WalSource: not null }) } },
-            Mutation.NoReadOnlyRestart => view with { UnrenewedSinceMs = null },
-            Mutation.UnguardedLeads => view with { GuardMissingSinceMs = null },
+                view.WithState(State with { Events = State.Events.RemoveAll(static record => record.Event is LeaderElected { WalSource: not null }) }),
+            Mutation.NoReadOnlyRestart => view.WithUnrenewedSinceMs(null),
+            Mutation.UnguardedLeads => view.WithGuardMissingSinceMs(null),
             Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>
-                view with { State = State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Pledges = null }) } },
+                view.WithState(State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Pledges = null }) }),
             _ => view,
         };
     }
 
     /// <summary>What the node says, without what makes it safe.</summary>
-    public NodeOutput Say(Observed seen, NodeOutput output)
+    public NodeOutput Say(NodeObservation seen, NodeOutput output)
     {
         switch (world.Options.Mutation)
         {
@@ -89,12 +91,12 @@ internal sealed class BrokenRules(World world, SimNode node)
                 // Sent although nobody who fences knows until when.
                 node.Core.Step(new Unheld(output));
                 return output with { First = [] };
-            case Mutation.UnboundedLeaseExpired when seen.LeadsGroup && State.Lease is { Unbounded: true } lease:
+            case Mutation.UnboundedLeaseExpired when seen.Raft.LeadsGroup && State.Lease is { Unbounded: true } lease:
                 ClusterState bounded = State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Unbounded = false }) };
                 return output with
                 {
                     Proposals = output.Proposals.AddRange(
-                        RaftLeaderDuties.Decide(node.Name, bounded, seen.Clock, seen.World.NowMs, seen.StartedMs, seen.World.Promise)
+                        RaftLeaderDuties.Decide(node.Name, bounded, seen.Raft.Timers, seen.NowMs, seen.Agent.StartedMs, seen.Failsafe.Promise)
                         .Where(static duty => duty.Command is ExpireLeader).Select(duty => new Proposal(node.NextId(), duty.Command, false))),
                 };
             case Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent:
@@ -155,7 +157,7 @@ internal sealed class BrokenRules(World world, SimNode node)
             long captured = world.Breaks(Mutation.RetryWithNewCapture) && sentAt.TryGetValue(lease.RenewedBy, out long sent) ? sent : node.LocalMs;
             lateHeld = new(lease.Epoch, captured + lease.TtlMs - LeaseTimings.DriftMarginMs(lease.TtlMs), lease.Unbounded);
         }
-        if (node.Core.State.Lease.Held is null) lateHeld = null;
+        if (node.Core.State.Lease.Keeper.Held is null) lateHeld = null;
     }
 
     /// <summary>Notes a sending of a renewal; only the rule that captures anew looks at it.</summary>

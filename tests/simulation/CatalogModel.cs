@@ -52,7 +52,7 @@ internal sealed class CatalogModel(World world)
     public void CheckPromoted(SimNode node)
     {
         // With the last primary nothing changes for the consumer.
-        if (world.Options.Plot != Plot.Copies || !node.AgentUp || node.Core.State.Copies.Unproven.Contains(Feed)
+        if (world.Options.Plot != Plot.Copies || !node.AgentUp || node.Core.State.Slots.Copies.Unproven.Contains(Feed)
             || world.Log.State.LatestPromotion?.Node == node.Name) return;
         // What it asks for may be older than what it is read with.
         if (node.Pg.Slots.Seen.FirstOrDefault(static slot => slot.Name == Feed) is { CatalogXmin: { } asked, ConfirmedFlushLsn: { } position }

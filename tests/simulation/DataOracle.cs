@@ -96,6 +96,6 @@ internal sealed class DataOracle(World world)
     /// <summary>(y): only a record that is really bad takes a standby out of service.</summary>
     public static void CheckBadRecord(SimNode node, NodeView view)
     {
-        if (view.BadRecord is { } verdict && !node.Pg.IsRuined) throw new InvariantViolation("y", $"{node.Name} is healthy, and says: {verdict}");
+        if (view.Memory.Replication.Replay.Reason is { } verdict && !node.Pg.IsRuined) throw new InvariantViolation("y", $"{node.Name} is healthy, and says: {verdict}");
     }
 }

@@ -19,7 +19,8 @@ internal sealed class HorizonWatch(World world, SimNode node)
 
     public void Ask(NodeView view)
     {
-        if (view.Copies.Unproven.IsEmpty || isAsking || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == node.Name) return;
+        if (view.Memory.Slots.Copies.Unproven.IsEmpty || isAsking || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == node.Name)
+            return;
         isAsking = true;
         dueMs = view.NowMs + view.State.Settings.LoopWaitMs;
         int life = node.Life;

@@ -75,11 +75,9 @@ public sealed class Scenarios
             .GiveUp(new(Term, Self, VacancyReason.Shutdown, "", default, null))
             .Observe(Self, state);
         Assert.Null(keeper.Held);
-        NodeView view = NodeViews.Of(state, Self, new ServerStopped(), new PresentData(new(1), 1, new(1), false, true, default), 1_100) with
-        {
-            Lease = keeper.Held,
-            Released = keeper.Released,
-        };
+        NodeView view = NodeViews.Of(state, Self, new ServerStopped(), new PresentData(new(1), 1, new(1), false, true, default), 1_100)
+            .WithLease(keeper.Held)
+            .WithReleased(keeper.Released);
         Assert.Null(RoutineProposals.Renewal(view, RoutineMemory.Empty));
         Assert.Equal(new GiveAway(keeper.Released!), Assert.Single(NodeDecisions.Decide(view).Effects));
     }
@@ -143,7 +141,7 @@ public sealed class Scenarios
         ExpiryTimers clock = ExpiryTimers.Empty.Observe(state, 700);
         foreach ((long beganMs, bool stands) in new[] { (699L, false), (700L, false), (701L, true) })
         {
-            Decision decision = NodeDecisions.Decide(Standby(state, null, 1) with { SeenBeforeVacancy = clock.IsBeforeVacancy(state, beganMs) });
+            Decision decision = NodeDecisions.Decide(Standby(state, null, 1).WithSeenBeforeVacancy(clock.IsBeforeVacancy(state, beganMs)));
             Assert.Equal(stands ? "election.stand" : "election.look-again", decision.Rule);
             Assert.Equal(stands ? 1 : 0, decision.Effects.Length);
         }
@@ -175,12 +173,10 @@ public sealed class Scenarios
     {
         CommandId renewal = new(1, 1);
         ClusterState state = HeldBy(renewal, 10_000, false) with { SystemIdentifier = 1, Lineage = [new(Other, new(1, 5), new(1), default, default, 6)] };
-        NodeView view = Standby(state, null, 3) with
-        {
-            Lease = new(Term, 9_000, false),
-            RenewedEpoch = Term,
-            Server = new PrimaryServer(new(3), new(900), new(2), new(700), [new(new(1), new(300)), new(new(2), new(600))]),
-        };
+        NodeView view = Standby(state, null, 3)
+            .WithLease(new(Term, 9_000, false))
+            .WithRenewedEpoch(Term)
+            .WithServer(new PrimaryServer(new(3), new(900), new(2), new(700), [new(new(1), new(300)), new(new(2), new(600))]));
         var append = Assert.IsType<AppendHistory>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command);
         HistoryEntry row = Assert.Single(append.Entries);
         Assert.Equal((new TimelineId(1), new Lsn(300)), (row.Timeline, row.SwitchLsn));
@@ -198,7 +194,7 @@ public sealed class Scenarios
         ClusterState elected = led with { Leadership = new Elected(led.Lease!) };
         foreach ((ClusterState state, NodeName? upstream) in new[] { (elected, (NodeName?)null), (led, Other) })
         {
-            NodeView view = Standby(state, null, 1) with { Request = NodeRequest.Restart, FollowMark = FollowMark.Of(promotion, led) };
+            NodeView view = Standby(state, null, 1).WithRequest(NodeRequest.Restart).WithFollowMark(FollowMark.Of(promotion, led));
             Assert.Equal(new RunAction(new RestartAction(null, upstream)), Assert.Single(NodeDecisions.Decide(view).Effects));
         }
     }
@@ -222,7 +218,7 @@ public sealed class Scenarios
     public void ALeadershipOfAFormerGenerationIsNotUsed()
     {
         ClusterState state = HeldBy(new(1, 1), 10_000, false) with { SystemIdentifier = 1, Generation = 2 };
-        NodeView view = Standby(state, null, 1) with { Server = new ServerStopped() };
+        NodeView view = Standby(state, null, 1).WithServer(new ServerStopped());
         Assert.Null(RoutineProposals.Renewal(view, RoutineMemory.Empty));
         Decision decision = NodeDecisions.Decide(view);
         Assert.Equal("lease.former-generation", decision.Rule);

@@ -61,7 +61,7 @@ internal sealed class SimNode : SimHost
         HasRoom = world.Options.Plot != Plot.BestCopy || world.Rng.Chance(0.7);
     }
 
-    public NodeCore Core { get; private set; } = new(default, 0, NodeState.Empty);
+    public NodeCore Core { get; private set; } = new(default, 0, NodeMemory.Empty);
     /// <summary>Number of this life of the agent, from which ids of proposals are made.</summary>
     public ulong Proposer { get; private set; }
     /// <summary>Whether its disk can take a second copy of the data.</summary>
@@ -82,7 +82,7 @@ internal sealed class SimNode : SimHost
     public Wal? RestoredCopy { get; set; }
 
     /// <summary>The lease proof in force on this host, in the agent or left behind for the guard.</summary>
-    public HeldLease? Held => AgentUp ? Broken.Believe(Core.State.Lease.Held) : Guard.Lease;
+    public HeldLease? Held => AgentUp ? Broken.Believe(Core.State.Lease.Keeper.Held) : Guard.Lease;
 
     /// <summary>What <c>/primary</c> answers now, from the agent's last knowledge.</summary>
     public bool AnswersAsPrimary =>
@@ -92,7 +92,8 @@ internal sealed class SimNode : SimHost
 
     /// <summary>What <c>/primary</c> looks at: the core's doubt, and whether its next turn will doubt.</summary>
     private bool IsInDoubt =>
-        Core.State.Lease.IsInDoubt || (ReadClocks(LocalMs) is { } read && Core.State.Clocks.HasJumped(read.BootMs, read.UnixMs, State.Settings.TtlMs));
+        Core.State.Lease.Keeper.IsInDoubt
+            || (ReadClocks(LocalMs) is { } read && Core.State.Lease.Clocks.HasJumped(read.BootMs, read.UnixMs, State.Settings.TtlMs));
 
     private ClockReading? ReadClocks(long now) => Broken.Read(new(now, WallClock));
 
@@ -119,7 +120,7 @@ internal sealed class SimNode : SimHost
         remote.Forget();
         marks.Forget();
         Promises.Restore();
-        Core = new(Name, Proposer, Guard.Lease is { } left ? NodeState.Empty.Restore(left) : NodeState.Empty);
+        Core = new(Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
         if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
         Log.Recover();
         world.Trace.Add(world.Now, Name.Value, $"agent starts at entry {Log.Applied}");
@@ -143,7 +144,7 @@ internal sealed class SimNode : SimHost
     {
         Hypervisor.ClocksAreRead();
         if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
-        Observed seen = Broken.Look(Look(LocalMs));
+        NodeObservation seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
         NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
@@ -166,60 +167,80 @@ internal sealed class SimNode : SimHost
         ArmTimer(output.WakeAtMs);
     }
 
-    private Observed Look(long now) => new()
-    {
-        World = LookAround(now),
-        Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind),
-        Clock = Log.Clock,
-        LeadsGroup = Log.BelievesToLead,
-        StartedMs = startedMs,
-        LookedMs = now,
-        Clocks = ReadClocks(now),
-        DataProbe = DataDisk.Probe(startedMs),
-        RaftProbe = RaftDisk.Probe(startedMs),
-        PortProbe = ports.Latest,
-        Promised = Promises.TakePromised(),
-        IsAsking = Promises.IsAsking,
-        Contacts = reach.TakeContacts(),
-        IsReaching = reach.IsUnderWay,
-        UnderWay = inFlight,
-    };
-
-    private NodeView LookAround(long now) => new()
+    private NodeObservation Look(long now) => new()
     {
         Self = Name,
         Kind = Kind,
-        RaftAddress = $"{Name}:7000",
         NowMs = now,
         UnixNowMs = WallClock,
         State = State,
         StateIsCurrent = Log.IsCurrent,
-        GuardMissingSinceMs = Guard.MissingSinceMs is { } since ? Math.Max(since, startedMs) : null,
-        GuardProblem = "none can be started",
-        WatchdogProblem = Watchdog.Problem,
-        Promise = Promises.Current(now),
         Data = Pg.Data(),
-        IsManaged = Pg.IsManaged,
         Server = Pg.Server(Clock.Local(Pg.SinceMs)),
-        MayBeWritable = MayBeWritable,
-        RunningAction = executor.Running?.Kind,
-        CopiedLeader = executor.Running?.CopiedLeader,
-        IsOutdated = fencing,
-        Mark = Pg.HasData ? Pg.Mark : null,
-        FollowMark = Pg.HasData ? Pg.FollowMark : null,
         Traits = Traits,
         Report = report.Now(),
-        Slots = Pg.Slots.Look(),
-        BootstrapConfigJson = world.Options.BootstrapConfigJson,
-        ExpectedPeers = world.Nodes.Count,
-        Horizons = horizons.Latest,
-        Remote = remote.Sight,
-        ShutdownRequested = ShutdownRequested,
-        ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
-        Request = Request,
-        Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
-        Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
-        PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
+        Raft = new()
+        {
+            Address = $"{Name}:7000",
+            Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind),
+            Timers = Log.Clock,
+            LeadsGroup = Log.BelievesToLead,
+            DiskProbe = RaftDisk.Probe(startedMs),
+            UnderWay = inFlight,
+        },
+        Fencing = new()
+        {
+            GuardMissingSinceMs = Guard.MissingSinceMs is { } since ? Math.Max(since, startedMs) : null,
+            GuardProblem = "none can be started",
+            WatchdogProblem = Watchdog.Problem,
+            IsArmed = MayBeWritable,
+        },
+        Failsafe = new()
+        {
+            Promise = Promises.Current(now),
+            Promised = Promises.TakePromised(),
+            IsAsking = Promises.IsAsking,
+        },
+        Directory = new()
+        {
+            IsManaged = Pg.IsManaged,
+            PromotionMark = Pg.HasData ? Pg.Mark : null,
+            FollowMark = Pg.HasData ? Pg.FollowMark : null,
+            DiskProbe = DataDisk.Probe(startedMs),
+        },
+        Action = new()
+        {
+            Running = executor.Running?.Kind,
+            CopiedLeader = executor.Running?.CopiedLeader,
+            IsOutdated = fencing,
+        },
+        Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
+        Bootstrap = new() { ConfigJson = world.Options.BootstrapConfigJson, ExpectedPeers = world.Nodes.Count },
+        Remote = new() { Sight = remote.Sight },
+        Agent = new()
+        {
+            ShutdownRequested = ShutdownRequested,
+            ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
+            StartedMs = startedMs,
+            Clocks = ReadClocks(now),
+        },
+        Request = new()
+        {
+            Kind = Request,
+            Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
+        },
+        Sync = new()
+        {
+            Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
+            Contacts = reach.TakeContacts(),
+            IsReaching = reach.IsUnderWay,
+        },
+        Postgres = new()
+        {
+            PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
+            LookedMs = now,
+            PortProbe = ports.Latest,
+        },
     };
 
     /// <summary>Who fences first, then the log, then the rest.</summary>

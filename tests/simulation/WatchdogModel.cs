@@ -14,7 +14,7 @@ internal sealed class WatchdogModel(World world, SimNode node)
     private int openIn;
     private (int Life, long At) refused;
 
-    private bool IsOpen => openIn == node.Life && WatchdogRules.IsNeeded(node.MayBeWritable, node.Core.State.Lease.Held);
+    private bool IsOpen => openIn == node.Life && WatchdogRules.IsNeeded(node.MayBeWritable, node.Core.State.Lease.Keeper.Held);
 
     /// <summary>Why the node must not lead; null when it may.</summary>
     public string? Problem =>

@@ -31,16 +31,16 @@ public sealed partial class HorizonWatch(LocalInstance instance, Action answered
     /// <summary>Asks where that is due. Not for several threads.</summary>
     public void Ask(NodeView view)
     {
-        if (view.Copies.Unproven.IsEmpty || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == view.Self) return;
+        if (view.Memory.Slots.Copies.Unproven.IsEmpty || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == view.Self) return;
         List<Member> path = [];
-        foreach (NodeName name in FeedCascades.Relays(view).Add(lease.Holder))
+        foreach (NodeName name in FeedCascades.Relays(view.Observed, view.Server).Add(lease.Holder))
         {
             if (!view.State.Members.TryGetValue(name, out Member? member) || member.Report.Host.Length == 0) return;
             path.Add(member);
         }
         if (Interlocked.Exchange(ref busy, 1) == 1) return;
         dueMs = view.NowMs + view.State.Settings.LoopWaitMs;
-        _ = Task.Run(() => AskAsync(path, lease.Epoch, view.Copies.Unproven, view.NowMs));
+        _ = Task.Run(() => AskAsync(path, lease.Epoch, view.Memory.Slots.Copies.Unproven, view.NowMs));
     }
 
     /// <summary>Follows the feedback from this standby to the primary, which is the last member of the path.</summary>

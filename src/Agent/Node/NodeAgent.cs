@@ -44,7 +44,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, GuardCommand guardCommand, ILoggerFactory loggers, Func<LogBacklog> backlog)
         : base(new(configuration, cluster, raft, loggers, backlog), loggers.CreateLogger<NodeAgent>())
     {
-        parts = new(Voter, guardCommand, () => driver!.State.Lease.Held);
+        parts = new(Voter, guardCommand, () => driver!.State.Lease.Keeper.Held);
         driver = new(parts, Voter);
     }
 
@@ -76,7 +76,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         parts.Owner.Start();
         (int? code, Task work) = await DriveAsync(driver, driver.Ended, Task.Run(() => parts.Looks.RunAsync(() => parts.Actions.Number)));
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
-        if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Held is not { Unbounded: true })
+        if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);
         await EndAsync(work);
         // In a container everything ends with the agent, and an address would stay where nothing serves it.
@@ -196,7 +196,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
 
     /// <summary>Whether the next turn will doubt the lease, see <see cref="ClockWatch"/>.</summary>
     private bool HaveClocksJumped(DynamicConfiguration settings) =>
-        NodeLook.ReadClocks() is { } read && driver.State.Clocks.HasJumped(read.BootMs, read.UnixMs, settings.TtlMs);
+        NodeLook.ReadClocks() is { } read && driver.State.Lease.Clocks.HasJumped(read.BootMs, read.UnixMs, settings.TtlMs);
 
     private static OperationResult InProgress(ActionKind kind) => new(false, kind switch
     {

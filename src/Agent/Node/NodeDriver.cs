@@ -22,11 +22,11 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     private readonly NodeLook look = new(parts, voter);
     private readonly NodeStatus status = new(parts, voter, parts.Log);
     private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private NodeCore core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty);
+    private NodeCore core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty);
     private bool wasPaused;
 
     /// <summary>What the core remembers; for any thread.</summary>
-    public NodeState State => core.State;
+    public NodeMemory State => core.State;
 
     /// <summary>The node as of the last turn.</summary>
     public NodeSnapshot Snapshot => status.Snapshot;
@@ -35,7 +35,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     public Task<int> Ended => ended.Task;
 
     /// <summary>Begins with the lease of an earlier life of the agent; before the first turn.</summary>
-    public void Inherit(HeldLease left) => core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty.Restore(left));
+    public void Inherit(HeldLease left) => core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty.Restore(left));
 
     public void Interrupted() => core.Step(new Interrupted());
 
@@ -56,10 +56,10 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
 
         NodeOutput output = core.Step(look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now));
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
-        status.Tell(decision, view, State.Lease.IsInDoubt);
+        status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
         Prepare(output, view);
         Carry(output, view);
-        parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Held, view.State.Settings);
+        parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Keeper.Held, view.State.Settings);
         parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.Progress.IsMoving;
         ImmutableArray<SlotDuty> slotPlan = SlotPlan.Of(view);
         if (SlotPlan.IsDue(view, decision))
@@ -73,7 +73,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         status.Publish(output, State, seen, slotPlan, look.ServerVersion);
         if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
         // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.
-        return State.Lease.Held is { Unbounded: false } lease && parts.Watchdog.LastKeepAliveMs(lease) is { } last && last > now
+        return State.Lease.Keeper.Held is { Unbounded: false } lease && parts.Watchdog.LastKeepAliveMs(lease) is { } last && last > now
             ? Math.Min(output.WakeAtMs, last)
             : output.WakeAtMs;
     }
@@ -104,7 +104,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         if (output.TriesUpstream) parts.Instance.Controller.Reload();
         if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
         if (view is { IsBusy: false, Server: ServerStarting }) parts.Requests.SettleStarting();
-        if (output.Awaited is { } awaited) parts.Awaited.Keep(awaited, view.PostmasterStartUnixUs);
+        if (output.Awaited is { } awaited) parts.Awaited.Keep(awaited, view.Observed.Postgres.PostmasterStartUnixUs);
         // Before anything is given away.
         parts.Addresses.Turn(output.Addresses, view.NowMs);
     }
@@ -195,8 +195,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         string? unprotected = FencingDecisions.NeedsWatchdog(action, view.State.Settings) ? parts.Watchdog.Activate(view.State.Settings) : null;
         var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
             (view.Data as PresentData)?.Incarnation ?? default)
-        { FeedStandbys = view.FeedStandbys };
-        bool isReload = CallbackWatch.IsReload(action, State.Upstream?.Name);
+        { FeedStandbys = view.Memory.Slots.FeedStandbys };
+        bool isReload = CallbackWatch.IsReload(action, State.Replication.Upstream?.Name);
         NodeOutput output = core.Step(new Begins(action) { Unprotected = unprotected });
         if (output.IsVetoed)
         {

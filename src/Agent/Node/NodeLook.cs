@@ -37,41 +37,14 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         return after - before <= ReadingLimitMs ? new(before, unix) : null;
     }
 
-    public Observed Take(AppliedCluster applied, Observation seen, NodeName? upstream, long now)
+    public NodeObservation Take(AppliedCluster applied, Observation seen, NodeName? upstream, long now)
     {
         // In this order: what ended before it was seen to run is counted in the number that is read after it.
         RunningAction? underWay = parts.Actions.Running;
         // Without its marks nothing is begun by what is there; renewals, and what the Raft leader does for all, go on.
         bool isOutdated = parts.Fencing.IsFencing || seen.ActionNumber != parts.Actions.Number || !seen.AreMarksKnown;
         bool startsNewCluster = parts.Instance.Controller.Current?.Request?.Mode == LaunchMode.Private;
-        if (seen.Status is { } status) ServerVersion = status.ServerVersion;
-        NodeView world = World(applied, seen, upstream, now, underWay, isOutdated, startsNewCluster);
-        return new()
-        {
-            World = world,
-            Own = new(voter.Self, world.RaftAddress, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
-            Clock = applied.Clock,
-            LeadsGroup = voter.Raft.IsLeader,
-            Disconnected = voter.DisconnectedNonVoters(applied.State),
-            StartedMs = voter.StartedMs,
-            LookedMs = seen.BeganMs,
-            Clocks = ReadClocks(),
-            DataProbe = parts.DataProbe.Latest,
-            RaftProbe = voter.RaftProbe.Latest,
-            PortProbe = parts.Ports.Latest,
-            Promised = parts.Rounds.TakePromised(),
-            IsAsking = parts.Rounds.IsAsking,
-            IsReaching = parts.Reach.IsUnderWay,
-            Contacts = parts.Reach.TakeContacts(),
-            UnderWay = voter.Proposer.UnderWay,
-            Sender = seen.Sender,
-            RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
-        };
-    }
-
-    private NodeView World(
-        AppliedCluster applied, Observation seen, NodeName? upstream, long now, RunningAction? underWay, bool isOutdated, bool startsNewCluster)
-    {
+        if (seen.Status is not null) ServerVersion = seen.Status.ServerVersion;
         ClusterState state = applied.State;
         NodeConfiguration node = ConfigurationIn(state);
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
@@ -80,55 +53,100 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         return new()
         {
             Self = voter.Self,
-            RaftAddress = voter.Address,
             NowMs = now,
             UnixNowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
             State = state,
             StateIsCurrent = applied.IsCurrent,
-            GuardMissingSinceMs = parts.Guard.MissingSinceMs,
-            GuardProblem = parts.Guard.Problem,
-            Fenced = parts.Guard.Fenced,
-            Discarded = seen.Discarded,
-            WatchdogProblem = watchdogProblem,
-            Promise = parts.Rounds.Given.Current(state, now),
             Data = seen.Data,
-            IsManaged = seen.IsManaged,
-            DirectoryTaken = parts.Owner.Current.Taken,
-            DirectoryProblem = parts.Owner.Current.Problem,
             Server = seen.Server,
-            MayBeWritable = parts.Fencing.IsArmed,
-            Mark = seen.Promotion,
-            FollowMark = seen.FollowMark,
             Traits = Traits(node),
             Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
-            ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
-            BootstrapConfigJson = bootstrapConfig,
-            BootstrapConfigProblem = configProblem,
-            ExpectedPeers = voter.Configuration.Current.Raft.Partners.Length + 1,
-            ShutdownRequested = shutdownAtMs is not null,
-            ShutdownAtMs = shutdownAtMs,
-            Request = parts.Requests.Current,
-            RequestTimeoutMs = parts.Requests.TimeoutMs,
-            Restored = parts.Requests.Restored,
-            CloneFromLeader = parts.Requests.CloneFromLeader,
-            IsCloneAsked = parts.Requests.IsCloning,
-            PostmasterStartUnixUs = seen.Status is { } status
-                ? (status.PostmasterStartTime.UtcTicks - DateTimeOffset.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond
-                : 0,
-            ArchiveWaiting = seen.ArchiveWaiting,
             Poolers = parts.Poolers.Work,
-            Remote = parts.Remote.Sight,
-            RemoteProblem = parts.Remote.Problem,
-            Slots = seen.Status?.Slots ?? [],
-            Horizons = parts.Horizons.Latest,
-            ToldSlots = parts.Rounds.SlotsOf(state),
-            Names = seen is { Status: { } asked, AreNamesManaged: { } managed } ? new(asked.SynchronousStandbyNames, managed) : null,
-            RunningAction = underWay?.Kind,
-            CopiedLeader = underWay?.CopiedLeader,
-            Interrupts = parts.Executor.Interrupts,
-            StartsNewCluster = startsNewCluster,
-            IsOutdated = isOutdated,
-            AreMarksKnown = seen.AreMarksKnown,
+            Raft = new()
+            {
+                Address = voter.Address,
+                Own = new(voter.Self, voter.Address, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
+                Timers = applied.Clock,
+                LeadsGroup = voter.Raft.IsLeader,
+                Disconnected = voter.DisconnectedNonVoters(applied.State),
+                DiskProbe = voter.RaftProbe.Latest,
+                UnderWay = voter.Proposer.UnderWay,
+            },
+            Fencing = new()
+            {
+                GuardMissingSinceMs = parts.Guard.MissingSinceMs,
+                GuardProblem = parts.Guard.Problem,
+                Fenced = parts.Guard.Fenced,
+                WatchdogProblem = watchdogProblem,
+                IsArmed = parts.Fencing.IsArmed,
+            },
+            Directory = new()
+            {
+                Discarded = seen.Discarded,
+                IsManaged = seen.IsManaged,
+                Taken = parts.Owner.Current.Taken,
+                Problem = parts.Owner.Current.Problem,
+                PromotionMark = seen.Promotion,
+                FollowMark = seen.FollowMark,
+                AreMarksKnown = seen.AreMarksKnown,
+                DiskProbe = parts.DataProbe.Latest,
+            },
+            Failsafe = new()
+            {
+                Promise = parts.Rounds.Given.Current(state, now),
+                ToldSlots = parts.Rounds.SlotsOf(state),
+                Promised = parts.Rounds.TakePromised(),
+                IsAsking = parts.Rounds.IsAsking,
+            },
+            Postgres = new()
+            {
+                ListensAsBefore = seen.Server is not ServerStopped && !(seen.Status is { } answer && ListensAsConfigured(answer)),
+                PostmasterStartUnixUs = seen.Status is { } status
+                    ? (status.PostmasterStartTime.UtcTicks - DateTimeOffset.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond
+                    : 0,
+                ArchiveWaiting = seen.ArchiveWaiting,
+                LookedMs = seen.BeganMs,
+                PortProbe = parts.Ports.Latest,
+                Sender = seen.Sender,
+                RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
+            },
+            Bootstrap = new()
+            {
+                ConfigJson = bootstrapConfig,
+                ConfigProblem = configProblem,
+                ExpectedPeers = voter.Configuration.Current.Raft.Partners.Length + 1,
+            },
+            Agent = new()
+            {
+                ShutdownRequested = shutdownAtMs is not null,
+                ShutdownAtMs = shutdownAtMs,
+                StartedMs = voter.StartedMs,
+                Clocks = ReadClocks(),
+            },
+            Request = new()
+            {
+                Kind = parts.Requests.Current,
+                TimeoutMs = parts.Requests.TimeoutMs,
+                Restored = parts.Requests.Restored,
+                CloneFromLeader = parts.Requests.CloneFromLeader,
+                IsCloneAsked = parts.Requests.IsCloning,
+            },
+            Remote = new() { Sight = parts.Remote.Sight, Problem = parts.Remote.Problem },
+            Slots = new() { All = seen.Status?.Slots ?? [], Horizons = parts.Horizons.Latest },
+            Sync = new()
+            {
+                Names = seen is { Status: { } asked, AreNamesManaged: { } managed } ? new(asked.SynchronousStandbyNames, managed) : null,
+                IsReaching = parts.Reach.IsUnderWay,
+                Contacts = parts.Reach.TakeContacts(),
+            },
+            Action = new()
+            {
+                Running = underWay?.Kind,
+                CopiedLeader = underWay?.CopiedLeader,
+                Interrupts = parts.Executor.Interrupts,
+                StartsNewCluster = startsNewCluster,
+                IsOutdated = isOutdated,
+            },
         };
     }
 

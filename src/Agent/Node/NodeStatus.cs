@@ -68,12 +68,12 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     }
 
     /// <summary>Makes the snapshot, after what was decided is done or begun.</summary>
-    public void Publish(NodeOutput output, NodeState known, Observation seen, ImmutableArray<SlotDuty> slotPlan, int serverVersion)
+    public void Publish(NodeOutput output, NodeMemory known, Observation seen, ImmutableArray<SlotDuty> slotPlan, int serverVersion)
     {
         (NodeView view, Decision decided) = (output.View!, output.Decision!);
         long now = view.NowMs;
         RaftStatus figures = voter.Raft.GetStatus();
-        LeaseKeeper lease = known.Lease;
+        LeaseKeeper lease = known.Lease.Keeper;
         string? stall = StallRules.Note(view);
         if (figures.Leader is not null) groupSeenMs = now;
         snapshot = new()
@@ -85,10 +85,10 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             Postgres = seen.Status,
             Refusal = (seen.Server as ServerRefusing)?.Reason ?? "",
             ServerVersion = serverVersion,
-            LeaseAtMs = view.LeaseAtMs,
+            LeaseAtMs = view.Observed.Raft.Timers.LeaseAtMs,
             LeaseDeadlineMs = lease.Held?.FenceStartMs,
-            FailsafeIsActive = view.Promise is not null || lease.Held is { ByPromises: true } carried && carried.Permits(now),
-            Promise = view.Promise,
+            FailsafeIsActive = view.Observed.Failsafe.Promise is not null || lease.Held is { ByPromises: true } carried && carried.Permits(now),
+            Promise = view.Observed.Failsafe.Promise,
             LeaseIsInDoubt = lease.IsInDoubt,
             LeaseEpoch = lease.Held?.Epoch ?? default,
             LastTurnMs = now,
@@ -116,7 +116,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
         if (stall is not null && stall != lastStall) LogTrouble(stall);
         lastStall = stall;
         // The temporary server of a bootstrap has no role in the cluster. A former primary reports its role while it is stopped.
-        if (view.Report.Role != lastRole && view.RunningAction != ActionKind.Initialize
+        if (view.Report.Role != lastRole && view.Observed.Action.Running != ActionKind.Initialize
             && (view.Report.Role != PostgresRole.Primary || view.Server is PrimaryServer))
         {
             LogRole(NameText.Words(view.Report.Role));

@@ -20,7 +20,7 @@ public sealed record SiteView(string Receiver, TimelineId Timeline, long? LagByt
         if (status.Receiver is { IsStreaming: true, LatestEndLsn: { } end } streaming)
             return new(receiver, streaming.Timeline, Lsn.Lag(status.ReachedLsn, end));
         // While nothing is streamed the other site is asked where it is.
-        return view.Remote is { } seen && seen.IsCurrent(view.State, view.NowMs)
+        return view.Observed.Remote.Sight is { } seen && seen.IsCurrent(view.State, view.NowMs)
             ? new(receiver, seen.Timeline, Lsn.Lag(status.ReachedLsn, seen.Position))
             : new(receiver, TimelineId.Unknown, null);
     }

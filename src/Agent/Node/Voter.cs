@@ -57,7 +57,7 @@ internal sealed class Voter : IDisposable
     /// <summary>Cancelled when the agent ends.</summary>
     public CancellationToken Ending { get; }
 
-    /// <inheritdoc cref="Observed.Disconnected"/>
+    /// <inheritdoc cref="StateMachine.Observations.RaftObservation.Disconnected"/>
     public IReadOnlySet<NodeName>? DisconnectedNonVoters(ClusterState state)
     {
         if (!Raft.IsLeader) return null;

@@ -28,7 +28,7 @@ internal sealed partial class WitnessDriver : IDriver
     {
         this.voter = voter;
         log = voter.Loggers.CreateLogger<WitnessAgent>();
-        core = new(voter.Self, Proposer.NewNumber(), NodeState.Empty);
+        core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty);
         Promises = new(voter.Self, voter.Cluster, voter.Configuration.Current.Raft.DataDirectory, static () => false);
         snapshot = MakeSnapshot();
     }
@@ -64,35 +64,35 @@ internal sealed partial class WitnessDriver : IDriver
         return output.WakeAtMs;
     }
 
-    private Observed Look(AppliedCluster applied, long now)
+    private NodeObservation Look(AppliedCluster applied, long now)
     {
         NodeConfiguration node = voter.Configuration.Current;
         return new()
         {
-            World = new()
+            Self = node.Name,
+            Kind = PeerKind.Witness,
+            NowMs = now,
+            UnixNowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
+            State = applied.State,
+            StateIsCurrent = applied.IsCurrent,
+            Data = new NoData(),
+            Server = new ServerStopped(),
+            Traits = new(),
+            Report = new(),
+            Raft = new()
             {
-                Self = node.Name,
-                Kind = PeerKind.Witness,
-                RaftAddress = voter.Address,
-                NowMs = now,
-                UnixNowMs = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(),
-                State = applied.State,
-                StateIsCurrent = applied.IsCurrent,
-                Promise = Promises.Current(applied.State, now),
-                Data = new NoData(),
-                Server = new ServerStopped(),
-                MayBeWritable = false,
-                Traits = new(),
-                Report = new(),
+                Address = voter.Address,
+                Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness),
+                Timers = applied.Clock,
+                LeadsGroup = voter.Raft.IsLeader,
+                Disconnected = voter.DisconnectedNonVoters(applied.State),
+                DiskProbe = voter.RaftProbe.Latest,
+                UnderWay = voter.Proposer.UnderWay,
             },
-            Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness),
-            Clock = applied.Clock,
-            LeadsGroup = voter.Raft.IsLeader,
-            Disconnected = voter.DisconnectedNonVoters(applied.State),
-            StartedMs = voter.StartedMs,
-            LookedMs = now,
-            RaftProbe = voter.RaftProbe.Latest,
-            UnderWay = voter.Proposer.UnderWay,
+            Failsafe = new() { Promise = Promises.Current(applied.State, now) },
+            Fencing = new() { IsArmed = false },
+            Agent = new() { StartedMs = voter.StartedMs },
+            Postgres = new() { LookedMs = now },
         };
     }
 

@@ -78,9 +78,9 @@ public sealed record CallbackWatch
     public (CallbackWatch Next, CallbackCall? Call) Observe(NodeView view)
     {
         // It was killed while no agent was there to say so. The report may come when its replacement is under way.
-        if (Server == Phase.Unknown && view.Fenced is not null && !Leads(view)) return End(view, CallbackRole.Primary);
+        if (Server == Phase.Unknown && view.Observed.Fencing.Fenced is not null && !Leads(view)) return End(view, CallbackRole.Primary);
         // A copy may take hours: who was told of a primary must not wait so long to hear that it is none.
-        if (view.RunningAction is ActionKind.Rewind or ActionKind.Clone or ActionKind.RemoveData && Told == CallbackRole.Primary
+        if (view.Observed.Action.Running is ActionKind.Rewind or ActionKind.Clone or ActionKind.RemoveData && Told == CallbackRole.Primary
             && view.NowMs - EndedMs >= StopScriptMs) return Demote();
         if (view.IsBusy) return (this, null);
         return view.Server switch
@@ -96,7 +96,7 @@ public sealed record CallbackWatch
 
     private (CallbackWatch, CallbackCall?) Runs(NodeView view, CallbackRole role)
     {
-        long start = view.PostmasterStartUnixUs == 0 ? StartUnixUs : view.PostmasterStartUnixUs;
+        long start = view.Observed.Postgres.PostmasterStartUnixUs == 0 ? StartUnixUs : view.Observed.Postgres.PostmasterStartUnixUs;
         CallbackWatch next = this with { Told = role, Server = Phase.Up, StartUnixUs = start };
         CallbackAction? action = Told != CallbackRole.None && Told != role ? CallbackAction.OnRoleChange
             : Server != Phase.Up ? CallbackAction.OnStart
@@ -109,8 +109,8 @@ public sealed record CallbackWatch
     {
         bool leads = Leads(view);
         if (Server is Phase.Ended or Phase.Unknown) return (this, null);
-        if (!leads && view.LastAction is { Succeeded: false, Kind: ActionKind.Promote or ActionKind.StartPrimary }) return Demote();
-        bool ordered = Server == Phase.Up && view.LastAction is { Kind: ActionKind.Stop };
+        if (!leads && view.Memory.Actions.Last is { Succeeded: false, Kind: ActionKind.Promote or ActionKind.StartPrimary }) return Demote();
+        bool ordered = Server == Phase.Up && view.Memory.Actions.Last is { Kind: ActionKind.Stop };
         // One that ended by itself is started again under the same leadership, and nothing moves meanwhile.
         return ordered || (Told == CallbackRole.Primary && !leads) ? End(view, Told) : (this with { Server = Phase.Down }, null);
     }
@@ -121,6 +121,7 @@ public sealed record CallbackWatch
     private (CallbackWatch, CallbackCall?) Demote() =>
         (this with { Told = CallbackRole.Demoted, Server = Phase.Ended }, new(CallbackAction.OnRoleChange, CallbackRole.Demoted));
 
-    private static bool Leads(NodeView view) => view.State.Lease is { } lease && lease.Holder == view.Self && view.Released?.Epoch != lease.Epoch
+    private static bool Leads(NodeView view) =>
+        view.State.Lease is { } lease && lease.Holder == view.Self && view.Memory.Lease.Keeper.Released?.Epoch != lease.Epoch
         && view.Lease is { } held && held.Epoch == lease.Epoch && held.Permits(view.NowMs);
 }

@@ -12,7 +12,7 @@ internal static class RetryRules
         AttemptsOf(view, kind) is { } failed && failed.Context == ActionContexts.ContextOf(view.State) ? failed : null;
 
     internal static bool FailedHere(NodeView view, ActionKind kind) =>
-        view.LastAction is { Succeeded: false } last && last.Kind == kind && last.Context == ActionContexts.ContextOf(view.State);
+        view.Memory.Actions.Last is { Succeeded: false } last && last.Kind == kind && last.Context == ActionContexts.ContextOf(view.State);
 
     /// <summary>After a failed action the same is tried again only after a pause, which grows (<see cref="ActionAttempts.PauseMs"/>).</summary>
     internal static bool TooSoon(NodeView view, ActionKind kind) =>
@@ -35,8 +35,8 @@ internal static class RetryRules
 
     internal static FailedAttempts? AttemptsOf(NodeView view, ActionKind kind)
     {
-        FailedAttempts? counted = view.Attempts.Failed.GetValueOrDefault(kind);
-        return view.LastAction is { Succeeded: false } last && last.Kind == kind && (counted is null || counted.EndedMs < last.EndedMs)
+        FailedAttempts? counted = view.Memory.Actions.Attempts.Failed.GetValueOrDefault(kind);
+        return view.Memory.Actions.Last is { Succeeded: false } last && last.Kind == kind && (counted is null || counted.EndedMs < last.EndedMs)
             ? new((counted?.Count ?? 0) + 1, last.EndedMs, last.Reason, last.Context)
             : counted;
     }

@@ -24,14 +24,14 @@ public static class BootstrapDecisions
         if (view.Data is UnfinishedData) return RemoveUnfinished(view);
         if (!view.State.Members.ContainsKey(view.Self)) return Decision.Wait(NodeRule.InitRegister, "waiting for this member to be registered in the cluster");
         bool hasData = view.Data is PresentData;
-        if (hasData && view.BootstrapConfigProblem is { } wrong) return Decision.Wait(NodeRule.DataConfiguration, wrong);
+        if (hasData && view.Observed.Bootstrap.ConfigProblem is { } wrong) return Decision.Wait(NodeRule.DataConfiguration, wrong);
         // Meanwhile another node may try.
         if (!hasData && RetryRules.TooSoon(view, ActionKind.Initialize))
             return Decision.Wait(NodeRule.InitFailed, $"the bootstrap failed: {RetryRules.WhyLater(view, ActionKind.Initialize)}");
         if (view.Traits.FailoverPriority <= 0 && !hasData) return Decision.Wait(NodeRule.InitNofailover, "nofailover is set, so another member must bootstrap the cluster");
         if (WhyAnotherAdopts(view) is { } reason) return Decision.Wait(NodeRule.InitAdoptOther, reason);
         return Decision.Do(NodeRule.InitClaim, hasData ? "requesting to initialize the cluster from the existing data directory" : "no cluster exists yet; requesting to bootstrap the cluster",
-            new Propose(new ClaimInitialization(view.Self, 0, hasData, view.ExpectedPeers, ClaimTtlMs)));
+            new Propose(new ClaimInitialization(view.Self, 0, hasData, view.Observed.Bootstrap.ExpectedPeers, ClaimTtlMs)));
     }
 
     /// <summary>Why another member must initialize the cluster, or null.</summary>
@@ -60,7 +60,7 @@ public static class BootstrapDecisions
             return Decision.Do(NodeRule.InitAbandon, unusable.Reason, new Propose(new AbandonInitialization(claim.ClaimIndex, unusable.Reason)));
         if (RetryRules.FailedHere(view, ActionKind.Initialize))
         {
-            string reason = view.LastAction!.Reason;
+            string reason = view.Memory.Actions.Last!.Reason;
             return Decision.Do(NodeRule.InitAbandon, $"the bootstrap failed: {reason}", new Propose(new AbandonInitialization(claim.ClaimIndex, reason)));
         }
         // The claim may have been proposed before the report of the other was seen here; now everything before the claim is.
@@ -70,7 +70,7 @@ public static class BootstrapDecisions
         {
             UnfinishedData => RemoveUnfinished(view),
             PresentData data => Complete(view, claim, data),
-            _ when DynamicConfiguration.ReadAccepted(view.BootstrapConfigJson) is { IsStandbyCluster: true } first =>
+            _ when DynamicConfiguration.ReadAccepted(view.Observed.Bootstrap.ConfigJson) is { IsStandbyCluster: true } first =>
                 Decision.Do(NodeRule.InitRun, "initializing a standby cluster from the remote primary", new RunAction(new InitializeAction { StandbyOf = first })),
             _ => Decision.Do(NodeRule.InitRun, "initializing a new cluster", new RunAction(new InitializeAction())),
         };
@@ -83,7 +83,7 @@ public static class BootstrapDecisions
     private static Decision Complete(NodeView view, InitializationClaim claim, PresentData data)
     {
         (DynamicConfiguration? settings,
-            IReadOnlyList<ConfigurationProblem> problems) = DynamicConfiguration.Parse(view.BootstrapConfigJson,
+            IReadOnlyList<ConfigurationProblem> problems) = DynamicConfiguration.Parse(view.Observed.Bootstrap.ConfigJson,
                 ClusterChecks.FirstConfigurationLevel(view.State));
         if (settings is null)
         {
@@ -94,13 +94,13 @@ public static class BootstrapDecisions
         bool becomesStandby = view.Server is ServerStopped && settings.IsStandbyCluster
             && ClusterChecks.FirstConfigurationLevel(view.State) >= FeatureLevels.StandbyClusterLevel;
         var completion = new CompleteInitialization(
-            claim.ClaimIndex, view.Self, data.SystemIdentifier, GrantLeadership: !data.IsStandby && !becomesStandby, view.BootstrapConfigJson);
+            claim.ClaimIndex, view.Self, data.SystemIdentifier, GrantLeadership: !data.IsStandby && !becomesStandby, view.Observed.Bootstrap.ConfigJson);
         if (data.IsStandby || view.Server is ServerStopped)
             return Decision.Do(NodeRule.InitComplete, $"recording the new cluster with system identifier {data.SystemIdentifier}", new Propose(completion));
         if (FencingDecisions.WhyUnprotected(view) is { } unprotected)
             return Decision.Wait(NodeRule.InitUnprotected, $"{unprotected}; the agent adopts the running primary as soon as automatic fencing is available");
-        if (view.DirectoryProblem is { } problem) return Decision.Wait(NodeRule.InitDirectory, problem);
-        return !view.IsManaged
+        if (view.Observed.Directory.Problem is { } problem) return Decision.Wait(NodeRule.InitDirectory, problem);
+        return !view.Observed.Directory.IsManaged
             ? Decision.Wait(NodeRule.InitMark, "marking the data directory as managed by this cluster before adopting the running primary")
             : Decision.Do(NodeRule.InitAdoptRunning, $"adopting the running primary with system identifier {data.SystemIdentifier}",
                 new ProposeAdoption(completion, LeaseKeeper.EpochOf(view.State, claim), settings.TtlMs));
@@ -121,6 +121,6 @@ public static class BootstrapDecisions
     /// <summary>The command that keeps the claim alive while the bootstrap runs, or null.</summary>
     public static ClaimInitialization? KeepClaim(NodeView view) =>
         view.State.Leadership is Initializing { Claim: var claim } && claim.Node == view.Self
-            ? new ClaimInitialization(view.Self, claim.ClaimIndex, false, view.ExpectedPeers, ClaimTtlMs)
+            ? new ClaimInitialization(view.Self, claim.ClaimIndex, false, view.Observed.Bootstrap.ExpectedPeers, ClaimTtlMs)
             : null;
 }

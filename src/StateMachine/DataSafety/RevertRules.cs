@@ -9,19 +9,19 @@ namespace Patroni.Raft.StateMachine.DataSafety;
 public static class RevertRules
 {
     /// <summary>The position that this member is known to have had and no longer has, or null.</summary>
-    /// <param name="view">The node's view.</param>
-    public static WalPosition? Missing(NodeView view)
+    /// <param name="world">The node's view.</param>
+    public static WalPosition? Missing(NodeObservation world)
     {
-        ClusterState state = view.State;
+        ClusterState state = world.State;
         // A standby cluster fetches missing WAL from its remote primary again. The check applies when the cluster is promoted.
-        if (!view.StateIsCurrent || state.IsStandbyCluster || view.Data is not PresentData { WalEnd: { } end } data
+        if (!world.StateIsCurrent || state.IsStandbyCluster || world.Data is not PresentData { WalEnd: { } end } data
             || data.SystemIdentifier != state.SystemIdentifier) return null;
-        if (state.Members.GetValueOrDefault(view.Self)?.HighWater is not { } own) return null;
+        if (state.Members.GetValueOrDefault(world.Self)?.HighWater is not { } own) return null;
         if (own.IsMissedBy(end)) return own.Position;
         // A primary sends only flushed WAL, so it had everything that a standby received on its timeline. A running primary is not judged by this, because a
         // standby's report can be newer than the last look at the primary.
-        if (state.Leadership is Elected || state.LatestPromotion is not { } latest || latest.Node != view.Self
-            || !(data.IsStandby || view.Server is ServerStopped)) return null;
+        if (state.Leadership is Elected || state.LatestPromotion is not { } latest || latest.Node != world.Self
+            || !(data.IsStandby || world.Server is ServerStopped)) return null;
         foreach ((_, Member member) in state.Members)
         {
             if (member.HighWater?.Position is { } received && received.Timeline == latest.Timeline && end.IsBefore(received)) return received;
@@ -33,23 +33,23 @@ public static class RevertRules
     /// A leader that was found reverted stays so until its files have been read at rest again. In pause an operator may start it, and its new WAL would hide
     /// the revert.
     /// </summary>
-    internal static WalPosition? StillMissing(NodeView view, (Epoch Epoch, WalPosition Missing)? before) =>
-        before is { } known && view.State.Lease?.Epoch == known.Epoch && view is not { Server: ServerStopped, Data: PresentData { WalEnd: not null } }
+    internal static WalPosition? StillMissing(NodeObservation world, (Epoch Epoch, WalPosition Missing)? before) =>
+        before is { } known && world.State.Lease?.Epoch == known.Epoch && world is not { Server: ServerStopped, Data: PresentData { WalEnd: not null } }
             ? known.Missing
             : null;
 
     /// <summary>
     /// The flushed position that the member reports, or null. Only PostgreSQL's own answer counts, and only for WAL of the recorded timelines.
     /// </summary>
-    internal static WalPosition? Flushed(NodeView view, ServerView server)
+    internal static WalPosition? Flushed(NodeObservation world, ServerView server)
     {
-        ClusterState state = view.State;
-        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || view.Data is not PresentData data || state.LatestPromotion is not { } latest
+        ClusterState state = world.State;
+        if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || world.Data is not PresentData data || state.LatestPromotion is not { } latest
             || data.SystemIdentifier != state.SystemIdentifier) return null;
         return server switch
         {
-            PrimaryServer primary when latest.Node == view.Self && primary.Timeline == latest.Timeline => data.WalEnd,
-            StandbyServer { EndOfWal.IsValid: true } standby when WalOrigin.IsOfKnownOrigin(state, view.FollowMark, data, server) =>
+            PrimaryServer primary when latest.Node == world.Self && primary.Timeline == latest.Timeline => data.WalEnd,
+            StandbyServer { EndOfWal.IsValid: true } standby when WalOrigin.IsOfKnownOrigin(state, world.Directory.FollowMark, data, server) =>
                 new(standby.Timeline, standby.ReachedLsn),
             _ => null,
         };
@@ -61,7 +61,7 @@ public static class RevertRules
     /// </summary>
     internal static bool LacksOwnPromotion(NodeView view) =>
         view.State is { IsStandbyCluster: false, LatestPromotion: { ForkLsn.IsValid: true } latest } && latest.Node == view.Self
-        && (view.Mark is not { } mark || mark.Epoch < latest.Epoch)
+        && (view.Observed.Directory.PromotionMark is not { } mark || mark.Epoch < latest.Epoch)
         && view.State.Events.Any(record => record.Event is LeaderElected elected && elected.Epoch == latest.Epoch);
 
     /// <summary>Whether the member ran as a primary on reverted data, so that its WAL differs from the cluster's at the same LSNs.</summary>

@@ -21,7 +21,8 @@ public static class WalOrigin
     /// </summary>
     internal static bool IsOutsideLineage(NodeView view)
     {
-        if (view.Mark is not { } mark || view.State.LatestPromotion is not { } latest || latest.Epoch.CompareTo(mark.Epoch) <= 0) return false;
+        if (view.Observed.Directory.PromotionMark is not { } mark || view.State.LatestPromotion is not { } latest || latest.Epoch.CompareTo(mark.Epoch) <= 0)
+            return false;
         return !view.State.RecordsPromotion(mark.Epoch, mark.TimelineBefore);
     }
 
@@ -98,10 +99,11 @@ public static class WalOrigin
     /// </summary>
     internal static string? UnknownOrigin(NodeView view)
     {
-        if (view.State.IsStandbyCluster || view.FollowMark is not { } known || view.State.LatestPromotion is not { } latest || latest.Epoch <= known.Epoch)
+        if (view.State.IsStandbyCluster || view.Observed.Directory.FollowMark is not { } known
+            || view.State.LatestPromotion is not { } latest || latest.Epoch <= known.Epoch)
             return null;
         // It won and was promoted after it was last pointed to anybody: what it had was looked at when it stood, and what followed is its own.
-        if (view.Mark is { } own && own.Epoch > known.Epoch) return null;
+        if (view.Observed.Directory.PromotionMark is { } own && own.Epoch > known.Epoch) return null;
         TimelineId newest = NewestTimeline(view.Data, view.Server);
         if (view.State.Leadership is Led && IsMadeTwice(view.State, known.Epoch, newest))
             return $"this member's WAL of timeline {newest} may come from the former remote primary: the remote cluster and this cluster both created a timeline "
@@ -129,7 +131,7 @@ public static class WalOrigin
     /// is, nothing more is received: the same address may soon serve another's.
     /// </summary>
     internal static bool ReceivesUnheard(NodeView view) =>
-        view is { Server: StandbyServer { Upstream: not null }, Data: PresentData, FollowMark: { } known }
+        view is { Server: StandbyServer { Upstream: not null }, Data: PresentData, Observed.Directory.FollowMark: { } known }
         && NewestTimeline(view.Data, view.Server) > known.Timeline && !view.State.Settings.Pause && !view.State.IsStandbyCluster
         && !RetryRules.TooSoon(view, ActionKind.Follow);
 

@@ -19,17 +19,17 @@ public static class DiskDecisions
     /// </summary>
     internal static Decision? DiskTrouble(NodeView view)
     {
-        if (!view.Disks.IsTroubled) return null;
-        string reason = view.Disks.Reason;
+        if (!view.Memory.Disks.IsTroubled) return null;
+        string reason = view.Memory.Disks.Reason;
         if (view.State.Lease is { } lease && lease.Holder == view.Self && GivesWay(view))
         {
             if (view.Server is ServerStopped) return LeaseDecisions.Release(view, lease, VacancyReason.DiskTrouble, reason);
-            return view.Disks.Hangs
+            return view.Memory.Disks.Hangs
                 ? Decision.Do(NodeRule.DiskFence, $"{reason}; killing PostgreSQL, because a clean shutdown would also hang", new Fence())
                 : Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL so that a healthy member can take over", new RunAction(new StopAction(true)));
         }
         // A Raft leader that cannot write keeps its followers waiting; without the process they elect another.
-        if (view.Disks.Raft.State == DiskState.Hung && !(view.MayBeWritable && view.Server is not ServerStopped))
+        if (view.Memory.Disks.Raft.State == DiskState.Hung && !(view.MayBeWritable && view.Server is not ServerStopped))
             return Decision.Do(NodeRule.DiskEnd, $"{reason}; the agent exits so that it does not block the Raft group", new EndAgent(true));
         return null;
     }
@@ -40,8 +40,8 @@ public static class DiskDecisions
     /// </summary>
     public static bool LetsLeaseExpire(NodeView view) =>
         view.State.Leader == view.Self
-        && (((view.Disks.Hangs || StallDecisions.IsFencedForStall(view)) && view.Server is not ServerStopped)
-            || (!view.AreMarksKnown && view.Server is ServerStopped or ServerRemnants))
+        && (((view.Memory.Disks.Hangs || StallDecisions.IsFencedForStall(view)) && view.Server is not ServerStopped)
+            || (!view.Observed.Directory.AreMarksKnown && view.Server is ServerStopped or ServerRemnants))
         && GivesWay(view);
 
     private static bool GivesWay(NodeView view)

@@ -56,7 +56,7 @@ public static class NodeDecisions
     /// <summary>Decides.</summary>
     public static Decision Decide(NodeView view)
     {
-        if (view.Kind == PeerKind.Witness) return ReadinessDecisions.OfWitness(view);
+        if (view.Observed.Kind == PeerKind.Witness) return ReadinessDecisions.OfWitness(view);
         foreach (NodeRow row in Table)
             if (row.Decide(view) is { } decision) return decision;
         throw new InvalidOperationException($"No row of {nameof(Table)} handles the phase {view.State.Leadership.Phase}.");

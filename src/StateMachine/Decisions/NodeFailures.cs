@@ -15,7 +15,7 @@ public static class NodeFailures
     /// <summary>What keeps failing here, for operators, also while it is tried once more; null when nothing does.</summary>
     public static string? WhatFails(NodeView view)
     {
-        if (!view.AreMarksKnown)
+        if (!view.Observed.Directory.AreMarksKnown)
             return "the agent starts no operation, because patroni.raft.promoting or patroni.raft.following in the data directory cannot be read; check the owner and permissions of these files";
         bool runs = view.Server is PrimaryServer or StandbyServer;
         (ActionKind kind, string what)? failing =
@@ -25,22 +25,23 @@ public static class NodeFailures
             : RetryRules.AttemptsOf(view, ActionKind.Rewind) is not null ? (ActionKind.Rewind, "pg_rewind failed")
             : RetryRules.AttemptsOf(view, ActionKind.StartStandby) is not null ? (ActionKind.StartStandby, "PostgreSQL does not start")
             : null;
-        if (view is { Data: UnusableData unusable, Server: ServerStopped, Disks.IsTroubled: false }) return unusable.Reason;
+        if (view is { Data: UnusableData unusable, Server: ServerStopped, Memory.Disks.IsTroubled: false }) return unusable.Reason;
         if (failing is { } found) return $"{found.what}: {RetryRules.WhyLater(view, found.kind)}";
         if (view.MissingWal is { } missing) return RevertDecisions.WhyNotElectable(view, missing);
         if (WhyStoppedInPause(view) is { } paused) return paused;
         if (StandbyClusterDecisions.IsCutOffFromRemote(view))
-            return $"no WAL arrives from the remote primary{(view.RemoteProblem.Length > 0 ? $" ({view.RemoteProblem})" : "")}; check the remote primary and the network";
+            return $"no WAL arrives from the remote primary{(view.Observed.Remote.Problem.Length > 0 ? $" ({view.Observed.Remote.Problem})" : "")}; check the remote primary and the network";
         return view.Server is StandbyServer && ReplicaSources.CircleOf(view) is { } circle ? $"the replicatefrom tags form a cycle ({circle}), so this member streams from the leader; correct the tags" : null;
     }
 
     /// <summary>Why a stopped PostgreSQL stays stopped in pause, and how to start it; null when the pause is not the reason.</summary>
     private static string? WhyStoppedInPause(NodeView view)
     {
-        if (view is not { State.Settings.Pause: true, Server: ServerStopped, IsBusy: false, ShutdownRequested: false, Data: PresentData data }) return null;
+        if (view is not { State.Settings.Pause: true, Server: ServerStopped, IsBusy: false, Observed.Agent.ShutdownRequested: false, Data: PresentData data })
+            return null;
         if (view.State.Members.GetValueOrDefault(view.Self)?.Fence is not null || ReplicaDecisions.StoppedByAgent(view)) return null;
         // The note about the disk is more useful.
-        if (view.Disks.IsTroubled) return null;
+        if (view.Memory.Disks.IsTroubled) return null;
         string what = data.ShutDownCleanly ? "was shut down, by an operator or with its container" : "crashed or was killed";
         // A restart is refused while the cluster has no leader.
         string restart = view.State.Leadership is Led ? "run patroni-raft restart for this member, or " : "run ";
@@ -56,8 +57,8 @@ public static class NodeFailures
     /// </summary>
     private static string FailureCode(NodeView view)
     {
-        if (!view.AreMarksKnown) return ProblemCodes.Marks;
-        if (view is { Data: UnusableData, Server: ServerStopped, Disks.IsTroubled: false }) return NodeRule.DataUnusable.Id;
+        if (!view.Observed.Directory.AreMarksKnown) return ProblemCodes.Marks;
+        if (view is { Data: UnusableData, Server: ServerStopped, Memory.Disks.IsTroubled: false }) return NodeRule.DataUnusable.Id;
         if (view.State.SystemIdentifier == 0 && RetryRules.AttemptsOf(view, ActionKind.Initialize) is not null) return NodeRule.InitFailed.Id;
         if (view.Data is not PresentData && RetryRules.AttemptsOf(view, ActionKind.Clone) is not null) return NodeRule.FollowCloneFailed.Id;
         bool runs = view.Server is PrimaryServer or StandbyServer;

@@ -19,7 +19,7 @@ namespace Patroni.Raft.StateMachine.Decisions;
 internal static class OperatorDecisions
 {
     /// <summary>What an operator asked of this node, now or for a time that has come.</summary>
-    internal static Decision? Requested(NodeView view) => view.Request switch
+    internal static Decision? Requested(NodeView view) => view.Request.Kind switch
     {
         NodeRequest.Restart => RequestedRestart(view),
         NodeRequest.Reinitialize => RequestedClone(view),
@@ -34,7 +34,7 @@ internal static class OperatorDecisions
     {
         if (view.State.Members.GetValueOrDefault(view.Self)?.Fence is not { } order) return null;
         string reason = order.After($"{view.Self} was manually fenced");
-        if (view.Request != NodeRequest.None)
+        if (view.Request.Kind != NodeRequest.None)
         {
             string refusal = $"{reason}; first run: patroni-raft unfence {view.Self}";
             return Decision.Do(NodeRule.OperatorFenceRefused, refusal, new RefuseRequest(refusal));
@@ -56,12 +56,13 @@ internal static class OperatorDecisions
     private static Decision RequestedRestart(NodeView view)
     {
         if (view.RequestedBy is { } task) return RestartForOperation(view, task);
-        string? refusal = WhyNoRestart(view) ?? (view.Restored is { } data ? RestoreRules.WhyNotTaken(view.State, view.Self, view.UnixNowMs, data) : null);
+        string? refusal = WhyNoRestart(view)
+            ?? (view.Request.Restored is { } data ? RestoreRules.WhyNotTaken(view.State, view.Self, view.UnixNowMs, data) : null);
         if (refusal is { } reason) return Decision.Do(NodeRule.OperatorRestartRefused, reason, new RefuseRequest(reason));
-        return view.Restored is { } restored
+        return view.Request.Restored is { } restored
             ? Decision.Do(NodeRule.OperatorRestore, $"an operator accepted the restored data; restarting PostgreSQL with that data on timeline {restored.Timeline}",
-                new RunAction(new RestartAction(view.State.Lease!.Epoch, null) { TimeoutMs = view.RequestTimeoutMs, TakesRestored = true }))
-            : RestartDecisions.Restart(view, NodeRule.OperatorRestart, "an operator requested a restart", view.RequestTimeoutMs);
+                new RunAction(new RestartAction(view.State.Lease!.Epoch, null) { TimeoutMs = view.Request.TimeoutMs, TakesRestored = true }))
+            : RestartDecisions.Restart(view, NodeRule.OperatorRestart, "an operator requested a restart", view.Request.TimeoutMs);
     }
 
     private static Decision RestartForOperation(NodeView view, MemberTask task)
@@ -83,7 +84,8 @@ internal static class OperatorDecisions
     private static Decision? DueRestart(NodeView view)
     {
         if (view.State.Settings.Pause || !view.State.Members.TryGetValue(view.Self, out Member? self) || self.ScheduledRestart is not { } restart) return null;
-        if (!restart.IsDue(view.UnixNowMs) || view.Server is not (PrimaryServer or StandbyServer) || view.PostmasterStartUnixUs == 0) return null;
+        if (!restart.IsDue(view.UnixNowMs) || view.Server is not (PrimaryServer or StandbyServer) || view.Observed.Postgres.PostmasterStartUnixUs == 0)
+            return null;
         if (RoutineProposals.OverRestart(view) is not null || WhyNoRestart(view) is not null || RetryRules.TooSoon(view, ActionKind.Restart)) return null;
         return RestartDecisions.Restart(view, NodeRule.RestartScheduled, $"the restart scheduled for {restart.AtText} is due", restart.TimeoutMs);
     }
@@ -102,7 +104,7 @@ internal static class OperatorDecisions
             if (view.Lease is not { } held || held.Epoch != lease.Epoch || !held.Permits(view.NowMs)) return "this member has not renewed its lease yet; check the quorum with patroni-raft raft status and try again";
             // Once stopped it could not be started again.
             if ((view.State.Settings.Pause || view.State.IsStandbyCluster
-                ? FencingDecisions.WhyUnguarded(view)
+                ? FencingDecisions.WhyUnguarded(view.Observed)
                 : FencingDecisions.WhyUnprotected(view)) is { } unprotected) return unprotected;
             return (view.Server is StandbyServer && !view.State.IsStandbyCluster) || view.Server is ServerRemnants || view.Data is not PresentData
                 ? "this member is the leader, but its PostgreSQL is not ready to run as the leader; see patroni-raft explain"

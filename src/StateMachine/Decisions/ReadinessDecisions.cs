@@ -19,15 +19,15 @@ public static class ReadinessDecisions
 
     /// <summary>Why this node may not be a part of the cluster, as far as it knows; null when it may.</summary>
     public static RegistrationRefusal? RefusalOf(NodeView view) =>
-        view.StateIsCurrent && view.RaftAddress.Length > 0
-            ? RegistrationRules.Of(view.State, view.Self, view.RaftAddress, view.Kind)
+        view.StateIsCurrent && view.Observed.Raft.Address.Length > 0
+            ? RegistrationRules.Of(view.State, view.Self, view.Observed.Raft.Address, view.Observed.Kind)
             : null;
 
     /// <summary>A voter without PostgreSQL has nothing to decide but whether it can go on.</summary>
     internal static Decision OfWitness(NodeView view) =>
-        view.Disks.Raft.State == DiskState.Hung
+        view.Memory.Disks.Raft.State == DiskState.Hung
             // As a node with PostgreSQL does: a Raft leader that cannot write keeps its followers waiting.
-            ? Decision.Do(NodeRule.DiskEnd, $"{view.Disks.Raft.Reason}; the witness exits so that it does not block the Raft group", new EndAgent(true))
+            ? Decision.Do(NodeRule.DiskEnd, $"{view.Memory.Disks.Raft.Reason}; the witness exits so that it does not block the Raft group", new EndAgent(true))
             : RefusalOf(view) is { } refusal ? Decision.Do(refusal.Rule, refusal.Reason, new EndAgent(true))
             : Decision.Wait(NodeRule.WitnessSteady, $"no action. I am ({view.Self}), a witness");
 
@@ -42,7 +42,7 @@ public static class ReadinessDecisions
         // Its claim expired before it was done, and another node was quicker.
         if (data.IsUnused && view.Server is ServerStopped)
         {
-            if (view.IsBusy || view.ShutdownRequested) return null;
+            if (view.IsBusy || view.Observed.Agent.ShutdownRequested) return null;
             return RetryRules.TooSoon(view, ActionKind.RemoveData)
                 ? Decision.Wait(NodeRule.InitSuperseded, $"clearing the data directory failed: {RetryRules.WhyLater(view, ActionKind.RemoveData)}")
                 : Decision.Do(NodeRule.InitSuperseded,
@@ -58,31 +58,31 @@ public static class ReadinessDecisions
 
     internal static Decision? Busy(NodeView view)
     {
-        if (view.RunningAction is not { } action)
-            return view.IsOutdated ? Decision.Wait(NodeRule.ActionLookAgain, "checking the state of PostgreSQL after the last operation") : null;
+        if (view.Observed.Action.Running is not { } action)
+            return view.Observed.Action.IsOutdated ? Decision.Wait(NodeRule.ActionLookAgain, "checking the state of PostgreSQL after the last operation") : null;
         if (action == ActionKind.Initialize && !(view.State.Leadership is Initializing { Claim: var claim } && claim.Node == view.Self) && view.StateIsCurrent)
             return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
-        if (action is ActionKind.Clone && view.ShutdownRequested)
+        if (action is ActionKind.Clone && view.Observed.Agent.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
         if (action == ActionKind.StartPrimary && StallDecisions.FailOverFromStart(view) is { } failover) return failover;
         if (QuorumDecisions.StartsReadOnlyInVain(view))
             return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.
-        if (view is { CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
+        if (view is { Observed.Action.CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
             return Decision.Do(NodeRule.ActionSourceLost, $"cancelling the {action} operation that copies data from {source}, because {led.Lease.Holder} is now the leader", new CancelAction());
         return Decision.Wait(NodeRule.ActionRunning, $"the {action} operation is in progress");
     }
 
     internal static Decision? NotCurrent(NodeView view) =>
         view.StateIsCurrent ? null
-        : view.ShutdownRequested ? ShutdownDecisions.StopThenEnd(view, NodeRule.ShutdownNotCurrent, "the agent is shutting down before it has reached the Raft group")
+        : view.Observed.Agent.ShutdownRequested ? ShutdownDecisions.StopThenEnd(view, NodeRule.ShutdownNotCurrent, "the agent is shutting down before it has reached the Raft group")
         // Whoever asks would wait, and what this node knows of the cluster may be long over.
-        : view.Request == NodeRequest.Restart ? Decision.Do(NodeRule.OperatorRestartRefused, WhyNotCurrent, new RefuseRequest(WhyNotCurrent))
-        : view.Request == NodeRequest.Reinitialize ? OperatorDecisions.RefuseClone(WhyNotCurrent)
+        : view.Request.Kind == NodeRequest.Restart ? Decision.Do(NodeRule.OperatorRestartRefused, WhyNotCurrent, new RefuseRequest(WhyNotCurrent))
+        : view.Request.Kind == NodeRequest.Reinitialize ? OperatorDecisions.RefuseClone(WhyNotCurrent)
         : WalOrigin.ReceivesUnheard(view)
             ? CommonDecisions.Detach(
                 NodeRule.RaftDetach,
-                $"disconnecting replication: this replica receives timeline {WalOrigin.NewestTimeline(view.Data, view.Server)} instead of timeline {view.FollowMark!.Timeline}, and cannot reach "
+                $"disconnecting replication: this replica receives timeline {WalOrigin.NewestTimeline(view.Data, view.Server)} instead of timeline {view.Observed.Directory.FollowMark!.Timeline}, and cannot reach "
                     + "the Raft group to verify the promotion")
         : Decision.Wait(NodeRule.RaftCatchingUp, "waiting for a quorum of the Raft group");
 }

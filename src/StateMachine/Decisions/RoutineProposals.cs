@@ -20,10 +20,11 @@ public static class RoutineProposals
     /// <summary>Whether this node renews a lease at all: then time says when, else only a change of the world can bring a renewal.</summary>
     public static bool Renews(NodeView view)
     {
-        if (!view.StateIsCurrent || view.State.Lease is not { } lease || lease.Holder != view.Self || view.Released?.Epoch == lease.Epoch
+        if (!view.StateIsCurrent || view.State.Lease is not { } lease || lease.Holder != view.Self || view.Memory.Lease.Keeper.Released?.Epoch == lease.Epoch
             || lease.Epoch.Generation != view.State.Generation || DiskDecisions.LetsLeaseExpire(view)) return false;
         // Before its first renewal a leadership permits nothing: not to write, not to change the topology, not to be given on.
-        return view.RenewedEpoch == lease.Epoch || view.Promise is not { } promise || promise.Epoch >= lease.Epoch || !FailsafeRules.IsPromised(view);
+        return view.Memory.Lease.Keeper.RenewedEpoch == lease.Epoch || view.Observed.Failsafe.Promise is not { } promise
+            || promise.Epoch >= lease.Epoch || !FailsafeRules.IsPromised(view);
     }
 
     /// <summary>The renewal that is due, or null.</summary>
@@ -37,7 +38,7 @@ public static class RoutineProposals
         // What was proposed before the clock may have stood still proves nothing; the pause is for clocks that are set again and again.
         bool doubted = memory.RenewedAtMs < view.LeaseDoubtedSinceMs && view.NowMs - memory.RenewedAtMs >= DoubtIntervalMs;
         // The last one did not get into the log, and nobody tries it any more: there may be a quorum again.
-        bool isLost = view.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
+        bool isLost = view.Observed.Raft.Timers.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
         if (!first && !doubted && !isLost && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && unbounded == lease.Unbounded) return null;
         Lsn last = view.Server switch
         {
@@ -72,11 +73,11 @@ public static class RoutineProposals
 
     /// <summary>The renewal of the claim to initialize that is due, or null.</summary>
     public static ClaimInitialization? Claim(NodeView view, RoutineMemory memory) =>
-        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.RunningAction == ActionKind.Initialize ? BootstrapDecisions.KeepClaim(view) : null;
+        view.NowMs - memory.ClaimedAtMs >= ClaimIntervalMs && view.Observed.Action.Running == ActionKind.Initialize ? BootstrapDecisions.KeepClaim(view) : null;
 
     /// <summary>The report of what the guard did, or null. It is made again until the history has it.</summary>
     public static ReportFenced? Fenced(NodeView view) =>
-        view.Fenced is { } fence && view.StateIsCurrent && view.State.FeatureLevel >= FeatureLevels.FencesReportedLevel
+        view.Observed.Fencing.Fenced is { } fence && view.StateIsCurrent && view.State.FeatureLevel >= FeatureLevels.FencesReportedLevel
         && view.State.Peers.ContainsKey(view.Self) && !view.State.RecordsFence(view.Self, fence.AtUnixMs)
             ? new(view.Self, fence)
             : null;
@@ -92,8 +93,8 @@ public static class RoutineProposals
     public static ClearRestart? OverRestart(NodeView view)
     {
         if (!view.StateIsCurrent || !view.State.Members.TryGetValue(view.Self, out Member? self) || self.ScheduledRestart is not { } restart) return null;
-        string? why = restart.WhyOver(view.PostmasterStartUnixUs, view.UnixNowMs, view.State.Settings);
-        if (why is null && view.PostmasterStartUnixUs != 0 && !view.IsBusy && !view.State.Settings.Pause && restart.IsDue(view.UnixNowMs)
+        string? why = restart.WhyOver(view.Observed.Postgres.PostmasterStartUnixUs, view.UnixNowMs, view.State.Settings);
+        if (why is null && view.Observed.Postgres.PostmasterStartUnixUs != 0 && !view.IsBusy && !view.State.Settings.Pause && restart.IsDue(view.UnixNowMs)
             && restart.Conditions.WhyNot(view.Report) is { } mismatch)
             why = $"restart conditions are not satisfied: {mismatch}";
         return why is null ? null : new(view.Self, restart.RequestIndex, why);
@@ -109,7 +110,7 @@ public static class RoutineProposals
     private static bool HasCaughtUp(NodeView view, Member known) => IsFarBehind(view, known.Report) && !IsFarBehind(view, view.Report);
 
     /// <summary>Whether this standby seems too far behind by a look that is older than the primary's position.</summary>
-    internal static bool NeedsLook(NodeView view, long lookedMs) => lookedMs < view.LeaseAtMs && IsFarBehind(view, view.Report);
+    internal static bool NeedsLook(NodeView view, long lookedMs) => lookedMs < view.Observed.Raft.Timers.LeaseAtMs && IsFarBehind(view, view.Report);
 
     private static bool IsFarBehind(NodeView view, MemberReport report) =>
         view is { Server: StandbyServer { IsStreaming: true }, State.Lease: { } lease }

@@ -19,9 +19,9 @@ internal static class ShutdownDecisions
     /// </summary>
     internal static Decision? Unheard(NodeView view)
     {
-        if (view.ShutdownAtMs is not { } toldMs || view.Server is not ServerStopped || view.IsBusy) return null;
+        if (view.Observed.Agent.ShutdownAtMs is not { } toldMs || view.Server is not ServerStopped || view.IsBusy) return null;
         if (view.State.Lease is not { } lease || lease.Holder != view.Self) return null;
-        if (view.NowMs - Math.Max(view.LeaseAtMs, toldMs) < Math.Max(lease.TtlMs, view.State.Settings.TtlMs)) return null;
+        if (view.NowMs - Math.Max(view.Observed.Raft.Timers.LeaseAtMs, toldMs) < Math.Max(lease.TtlMs, view.State.Settings.TtlMs)) return null;
         string rest = lease.Unbounded
             ? $"The lease does not expire. To allow a failover when the quorum is back, run: patroni-raft raft expire {view.Self}"
             : "The lease has expired";
@@ -31,9 +31,9 @@ internal static class ShutdownDecisions
 
     internal static Decision? Shutdown(NodeView view)
     {
-        if (!view.ShutdownRequested) return null;
+        if (!view.Observed.Agent.ShutdownRequested) return null;
         // Whom it would matter to hears nothing: should the stand win all the same, its lease runs out unused.
-        bool unheard = view.ShutdownAtMs is { } told && view.NowMs - told >= view.State.Settings.TtlMs;
+        bool unheard = view.Observed.Agent.ShutdownAtMs is { } told && view.NowMs - told >= view.State.Settings.TtlMs;
         if (view.State.Vacancy is { } vacancy && vacancy.Stands.ContainsKey(view.Self) && view.Server is not ServerStopped && !unheard)
             return Decision.Do(NodeRule.ShutdownWithdraw, "the agent is shutting down; withdrawing from the leader election",
                 new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the agent is shutting down")));
@@ -47,7 +47,7 @@ internal static class ShutdownDecisions
         if (view.Server is not ServerStopped)
             return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; stopping PostgreSQL cleanly before releasing the lease",
                 new RunAction(new StopAction(true)));
-        if (view.RenewedEpoch != lease.Epoch) return LeaseDecisions.FirstRenewal();
+        if (view.Memory.Lease.Keeper.RenewedEpoch != lease.Epoch) return LeaseDecisions.FirstRenewal();
         return SyncDecisions.WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent is shutting down; releasing the lease now that PostgreSQL has stopped",
             new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down", LeaseDecisions.ShutdownLsn(view), null)));
     }
@@ -56,7 +56,7 @@ internal static class ShutdownDecisions
     {
         if (view.Server is ServerStopped) return Decision.Do(rule, reason, new EndAgent(false));
         // A standby that an agent of this product started is in a directory that says so.
-        bool isPeoples = ServerFacts.RunsAsPrimary(view.Server) || (view.Server is StandbyServer && !view.IsManaged);
+        bool isPeoples = ServerFacts.RunsAsPrimary(view.Server) || (view.Server is StandbyServer && !view.Observed.Directory.IsManaged);
         if (isPeoples && !view.MayBeWritable && ServerFacts.IsStranger(view.State, view.Data))
             return Decision.Do(NodeRule.ShutdownNotAdopted, "the agent is shutting down; PostgreSQL keeps running, because the agent has not adopted it yet", new EndAgent(false));
         return view.State.Settings.Pause && (!view.MayBeWritable || view.Lease is { Unbounded: true })

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -59,7 +60,7 @@ public sealed record RequestCheckpoint : Effect;
 public sealed record RequestFastShutdown : Effect;
 
 /// <summary>
-/// Ask the primary outside of the cluster for its timeline and history, beside everything else; <see cref="StateMachine.Memory.NodeView.Remote"/> has the answer.
+/// Ask the primary outside of the cluster for its timeline and history, beside everything else; <see cref="RemoteObservation.Sight"/> has the answer.
 /// </summary>
 public sealed record LookAtRemote : Effect;
 
@@ -78,18 +79,18 @@ public sealed record ForgetFence(FenceFacts Report) : Effect;
 /// <param name="Wal">The summary.</param>
 public sealed record ForgetDiscarded(DiscardedWal Wal) : Effect;
 
-/// <summary>Write a checkpoint, and ask every pooler whether it takes orders, beside everything else; <see cref="StateMachine.Memory.NodeView.Poolers"/> has the answers.</summary>
+/// <summary>Write a checkpoint, and ask every pooler whether it takes orders, beside everything else; <see cref="NodeObservation.Poolers"/> has the answers.</summary>
 /// <param name="RequestIndex">The switchover that it is for.</param>
 public sealed record PreparePoolers(long RequestIndex) : Effect;
 
 /// <summary>
-/// Have clients end their transactions and wait. Those that were told to wait and cannot all are let go on at once; <see cref="StateMachine.Memory.NodeView.Poolers"/> has what
+/// Have clients end their transactions and wait. Those that were told to wait and cannot all are let go on at once; <see cref="NodeObservation.Poolers"/> has what
 /// came of it.
 /// </summary>
 /// <param name="Hold">The order.</param>
 public sealed record PausePoolers(ClientHold Hold) : Effect;
 
-/// <summary>Let the clients of some poolers go on, as soon as a primary answers where they look for it; <see cref="StateMachine.Memory.NodeView.Poolers"/> has who did.</summary>
+/// <summary>Let the clients of some poolers go on, as soon as a primary answers where they look for it; <see cref="NodeObservation.Poolers"/> has who did.</summary>
 /// <param name="Hold">The order by which they wait.</param>
 /// <param name="Poolers">The poolers.</param>
 public sealed record ResumePoolers(ClientHold Hold, ImmutableArray<string> Poolers) : Effect;

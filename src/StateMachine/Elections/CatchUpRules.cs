@@ -37,7 +37,7 @@ internal static class CatchUpRules
     public static Decision? Decide(NodeView view, StandbyServer standby)
     {
         if (standby.AppliesLate || Source(view.State) is not { } source) return null;
-        ActionResult? last = view.LastAction?.Context == ActionContexts.ContextOf(view.State) ? view.LastAction : null;
+        ActionResult? last = view.Memory.Actions.Last?.Context == ActionContexts.ContextOf(view.State) ? view.Memory.Actions.Last : null;
         bool isBehind = standby.ReachedLsn < (Lsn)source.EndOfWal;
         string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
         // Following would bring back a restore_command that hangs.

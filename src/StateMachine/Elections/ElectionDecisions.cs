@@ -37,11 +37,11 @@ internal static class ElectionDecisions
                 return DetachForElection();
             bool isStandby = view.Server is StandbyServer { LowLimits: "" } || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
             return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
-                && !view.Disks.IsTroubled && mayLead == couldLead
+                && !view.Memory.Disks.IsTroubled && mayLead == couldLead
                 ? Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election")
                 : Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
                     new Propose(new WithdrawFromElection(vacancy.Id, view.Self,
-                        view.Disks.IsTroubled ? view.Disks.Reason
+                        view.Memory.Disks.IsTroubled ? view.Memory.Disks.Reason
                         : view.Server is StandbyServer { LowLimits.Length: > 0 } low ? RecoveryDecisions.WhyReplayWaits(low)
                         : mayLead == couldLead ? "PostgreSQL is no longer running as a standby"
                         : mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set")));
@@ -57,7 +57,7 @@ internal static class ElectionDecisions
         }
         if (FailsafeRules.IsPromised(view))
             return Decision.Wait(NodeRule.FailsafePromised,
-                $"failsafe mode: this replica confirmed {view.Promise!.Holder} as primary and cannot be a candidate until that acknowledgement expires");
+                $"failsafe mode: this replica confirmed {view.Observed.Failsafe.Promise!.Holder} as primary and cannot be a candidate until that acknowledgement expires");
         if (view.State.Settings.Pause && vacancy.Candidate != view.Self
             && !(vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" }))
             return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
@@ -125,7 +125,7 @@ internal static class ElectionDecisions
 
     /// <summary>A former primary that starts after the election can follow the winner at once, and takes no resources from the promotion.</summary>
     private static bool Yields(NodeView view, Vacancy vacancy) =>
-        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.VacancyAtMs < YieldMs
+        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.Observed.Raft.Timers.VacancyAtMs < YieldMs
         && (vacancy.Candidate is { } candidate
             ? vacancy.Reason == VacancyReason.Switchover && candidate != view.Self
             : vacancy.Reason == VacancyReason.StartFailed);
@@ -138,7 +138,7 @@ internal static class ElectionDecisions
         view.MissingWal is not null ? DataContinuity.Reverted
         : view.State.FeatureLevel < FeatureLevels.DataSafetyLevel ? DataContinuity.Continuous
         : RevertRules.LacksOwnPromotion(view) ? DataContinuity.Refilled
-        : view.HasStreamedSinceStart ? DataContinuity.Continuous
+        : view.Memory.Replication.Continuity.HasStreamed ? DataContinuity.Continuous
         : DataContinuity.Restarted;
 
     /// <summary>
@@ -149,7 +149,7 @@ internal static class ElectionDecisions
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>
-        vacancy.Former is { } former && view.NowMs - view.VacancyAtMs < former.TtlMs;
+        vacancy.Former is { } former && view.NowMs - view.Observed.Raft.Timers.VacancyAtMs < former.TtlMs;
 
     /// <summary>
     /// <c>primary_race_backoff</c>: a primary whose WAL still arrives lives, and only its agent is unresponsive. As long as that lasts, at most for
@@ -160,9 +160,9 @@ internal static class ElectionDecisions
     {
         DynamicConfiguration settings = view.State.Settings;
         if (settings.PrimaryRaceBackoffMs <= 0 || vacancy.Reason != VacancyReason.LeaseExpired || vacancy.Candidate is not null) return null;
-        if (settings.Pause || settings.IsStandbyCluster || view.Server is not StandbyServer || view.WalArrivedAtMs == 0) return null;
-        long leftMs = view.VacancyAtMs + settings.PrimaryRaceBackoffMs - view.NowMs;
-        bool advancing = view.Server is StandbyServer { IsStreaming: true } && view.NowMs - view.WalArrivedAtMs <= settings.LoopWaitMs;
+        if (settings.Pause || settings.IsStandbyCluster || view.Server is not StandbyServer || view.Memory.Replication.WalArrived.AtMs == 0) return null;
+        long leftMs = view.Observed.Raft.Timers.VacancyAtMs + settings.PrimaryRaceBackoffMs - view.NowMs;
+        bool advancing = view.Server is StandbyServer { IsStreaming: true } && view.NowMs - view.Memory.Replication.WalArrived.AtMs <= settings.LoopWaitMs;
         return leftMs > 0 && (advancing || leftMs > settings.PrimaryRaceBackoffMs - settings.LoopWaitMs)
             ? Decision.Wait(NodeRule.ElectionRaceBackoff, $"waiting another {leftMs} ms (primary_race_backoff), because WAL from the previous primary may still arrive")
             : null;
@@ -173,11 +173,11 @@ internal static class ElectionDecisions
         NoData => "the data directory is empty",
         UnfinishedData unfinished => $"the data directory is incomplete: the {unfinished.Work} operation was interrupted",
         UnusableData unusable => unusable.Reason,
-        _ when view.Disks.IsTroubled => view.Disks.Reason,
+        _ when view.Memory.Disks.IsTroubled => view.Memory.Disks.Reason,
         _ when view.Traits.FailoverPriority <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
         _ when WalOrigin.IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
         _ when WalOrigin.UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
-        _ when view.BadRecord is { } bad => $"{bad}; the member must be re-cloned from a leader",
+        _ when view.Memory.Replication.Replay.Reason is { } bad => $"{bad}; the member must be re-cloned from a leader",
         _ => ClientRules.IsAsked(view) ? null : FencingDecisions.WhyUnprotected(view),
     };
 
@@ -212,7 +212,7 @@ internal static class ElectionDecisions
 
     /// <summary>After one ttl the member declines, so that the reason is visible. It still stands as soon as it can.</summary>
     private static Decision AwaitRecovery(NodeView view, Vacancy vacancy, NodeRule rule, string reason) =>
-        RecoveryDecisions.BypassArchive(view, null) ?? (view.NowMs - view.VacancyAtMs > view.State.Settings.TtlMs
+        RecoveryDecisions.BypassArchive(view, null) ?? (view.NowMs - view.Observed.Raft.Timers.VacancyAtMs > view.State.Settings.TtlMs
             ? DeclineOnce(view, vacancy, $"{reason}; see the PostgreSQL log of {view.Self}")
             : Decision.Wait(rule, reason));
 }

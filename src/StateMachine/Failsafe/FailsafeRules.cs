@@ -90,9 +90,10 @@ public static class FailsafeRules
     /// on.
     /// </summary>
     private static bool Leads(NodeView view) =>
-        view.StateIsCurrent && view.State.Leadership is Led { Lease: var lease } && lease.Holder == view.Self && view.Released?.Epoch != lease.Epoch
-        && view.RenewedEpoch == lease.Epoch && view.Lease?.Epoch == lease.Epoch;
+        view.StateIsCurrent && view.State.Leadership is Led { Lease: var lease } && lease.Holder == view.Self
+            && view.Memory.Lease.Keeper.Released?.Epoch != lease.Epoch
+        && view.Memory.Lease.Keeper.RenewedEpoch == lease.Epoch && view.Lease?.Epoch == lease.Epoch;
 
     /// <summary>Whether a promise of failsafe mode forbids to stand, and to use a leadership won by a stand that was on its way when it was given.</summary>
-    internal static bool IsPromised(NodeView view) => view.Promise is { } promise && promise.Binds(view.State, view.NowMs);
+    internal static bool IsPromised(NodeView view) => view.Observed.Failsafe.Promise is { } promise && promise.Binds(view.State, view.NowMs);
 }

@@ -54,7 +54,7 @@ public static class AddressRules
             if (effect is GiveAway or Fence) return new(AddressDuty.LetGo);
         // An adopted primary, and an agent that was started again, prove the lease by a renewal first.
         if (!lease.OwnRenewal || view.Lease is not { } held || held.Epoch != lease.Epoch || !held.Permits(view.NowMs)) return new(AddressDuty.Keep);
-        long freeAtMs = lease.Former is { } former ? view.FormerLeaseAtMs + former.TtlMs : 0;
+        long freeAtMs = lease.Former is { } former ? view.Observed.Raft.Timers.FormerLeaseAtMs + former.TtlMs : 0;
         return freeAtMs > view.NowMs ? new(AddressDuty.Keep) { FreeAtMs = freeAtMs } : new(AddressDuty.Hold, lease.Epoch);
     }
 }

@@ -21,7 +21,7 @@ public readonly record struct ArmingView
     public HeldLease? Lease { get; init; }
     /// <summary>The data directory.</summary>
     public required DataView Data { get; init; }
-    /// <summary>Whether the directory says durably that this node's agent has managed it (<see cref="NodeView.IsManaged"/>).</summary>
+    /// <summary>Whether the directory says durably that this node's agent has managed it (<see cref="DirectoryObservation.IsManaged"/>).</summary>
     public required bool IsManaged { get; init; }
     /// <summary>The processes, looked at after everything that was done here.</summary>
     public required ServerView Server { get; init; }

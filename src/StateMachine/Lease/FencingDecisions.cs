@@ -21,7 +21,7 @@ public static class FencingDecisions
         string reason = view.Lease is null
             ? "killing PostgreSQL (automatic fencing): it may accept writes, but this member holds no lease"
             : $"killing PostgreSQL (automatic fencing): it may accept writes, but the lease of epoch {view.Lease.Epoch} is no longer valid";
-        return view.RunningAction is null
+        return view.Observed.Action.Running is null
             ? Decision.Do(NodeRule.FenceNoLease, reason, new Fence())
             : Decision.Do(NodeRule.FenceNoLease, reason, new CancelAction(), new Fence());
     }
@@ -42,10 +42,10 @@ public static class FencingDecisions
     /// Why nothing here may become writable, or null: what would stop PostgreSQL in time should the agent not be able to is not there.
     /// </summary>
     public static string? WhyUnprotected(NodeView view) =>
-        view.WatchdogProblem is { } watchdog ? $"a watchdog is required but not usable: {watchdog}" : WhyUnguarded(view);
+        view.Observed.Fencing.WatchdogProblem is { } watchdog ? $"a watchdog is required but not usable: {watchdog}" : WhyUnguarded(view.Observed);
 
     /// <summary>Why there is no guard that would stop PostgreSQL in time, or null.</summary>
-    internal static string? WhyUnguarded(NodeView view) => IsUnguarded(view) ? $"the guard process for automatic fencing is not available: {view.GuardProblem}" : null;
+    internal static string? WhyUnguarded(NodeObservation world) => IsUnguarded(world) ? $"the guard process for automatic fencing is not available: {world.Fencing.GuardProblem}" : null;
 
     /// <summary>Whether the kernel's watchdog is started before an action: before PostgreSQL can be writable, and never in pause.</summary>
     public static bool NeedsWatchdog(NodeAction action, DynamicConfiguration settings) => action.MayMakeWritable && !settings.Pause;
@@ -57,17 +57,17 @@ public static class FencingDecisions
     /// </summary>
     internal static Decision? TakenDirectory(NodeView view)
     {
-        if (view.DirectoryTaken is not { } reason) return null;
+        if (view.Observed.Directory.Taken is not { } reason) return null;
         if (view.IsBusy) return Decision.Do(NodeRule.DataTaken, reason, new CancelAction(), new Fence());
         if (view.Server is ServerStopped) return null;
-        return ServerFacts.IsStranger(view.State, view.Data) && !view.IsManaged && !view.MayBeWritable
+        return ServerFacts.IsStranger(view.State, view.Data) && !view.Observed.Directory.IsManaged && !view.MayBeWritable
             ? Decision.Wait(NodeRule.DataTaken, reason)
             : Decision.Do(NodeRule.DataTaken, reason, new Fence());
     }
 
     /// <summary>A guard that died is replaced within a second; one that could not be for half of a lease will not come.</summary>
-    private static bool IsUnguarded(NodeView view) =>
-        view.GuardMissingSinceMs is { } since && view.NowMs - since >= view.State.Settings.TtlMs / 2;
+    private static bool IsUnguarded(NodeObservation world) =>
+        world.Fencing.GuardMissingSinceMs is { } since && world.NowMs - since >= world.State.Settings.TtlMs / 2;
 
     /// <summary>
     /// A leader without protection gives leadership to a node that has it. Without a guard a running primary stops too; a watchdog that is lost
@@ -79,7 +79,7 @@ public static class FencingDecisions
         return view.Server switch
         {
             ServerStopped => LeaseDecisions.Release(view, lease, VacancyReason.StartFailed, reason),
-            PrimaryServer or ServerStarting or ServerUnresponsive or ServerRefusing when !IsUnguarded(view) => null,
+            PrimaryServer or ServerStarting or ServerUnresponsive or ServerRefusing when !IsUnguarded(view.Observed) => null,
             ServerRemnants => null,
             _ => Decision.Do(NodeRule.LeaderUnprotected, $"{reason}; stopping PostgreSQL so that another member can take over", new RunAction(new StopAction(false))),
         };

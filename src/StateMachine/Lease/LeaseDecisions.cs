@@ -37,7 +37,7 @@ internal static class LeaseDecisions
     }
 
     internal static Decision Release(NodeView view, LeaderLease lease, VacancyReason why, string detail, NodeName? candidate = null) =>
-        view.RenewedEpoch != lease.Epoch
+        view.Memory.Lease.Keeper.RenewedEpoch != lease.Epoch
             ? FirstRenewal()
             : SyncDecisions.WidenSetAgain(view, lease)
                 ?? Decision.Do(NodeRule.LeaseRelease, detail,
@@ -45,7 +45,7 @@ internal static class LeaseDecisions
 
     /// <summary>A release once proposed may be accepted at any time: nothing is started under its epoch any more, it is only proposed again.</summary>
     internal static Decision? Releasing(NodeView view) =>
-        view.Released is { } release && view.State.Lease is { } lease && lease.Epoch == release.Epoch
+        view.Memory.Lease.Keeper.Released is { } release && view.State.Lease is { } lease && lease.Epoch == release.Epoch
             ? Decision.Do(NodeRule.LeaseRelease, release.Detail, new GiveAway(release))
             : null;
 

@@ -13,12 +13,12 @@ internal static class QuorumDecisions
     private const string NoQuorum = "the Raft group has no quorum, so the lease cannot be renewed";
 
     /// <summary>Whether the log, as far as it is known here, names this node as the primary, and its lease is over.</summary>
-    internal static bool IsUnrenewed(NodeView view, HeldLease? held) =>
-        IsRecordedPrimary(view) && !(held is not null && held.Epoch == view.State.Lease!.Epoch && held.Permits(view.NowMs));
+    internal static bool IsUnrenewed(NodeObservation world, HeldLease? held) =>
+        IsRecordedPrimary(world) && !(held is not null && held.Epoch == world.State.Lease!.Epoch && held.Permits(world.NowMs));
 
-    private static bool IsRecordedPrimary(NodeView view) =>
-        view is { StateIsCurrent: true, State: { IsStandbyCluster: false, Settings.Pause: false, Leadership: Led led } }
-        && led.Lease.Holder == view.Self && led.Lease.Epoch.Generation == view.State.Generation;
+    private static bool IsRecordedPrimary(NodeObservation world) =>
+        world is { StateIsCurrent: true, State: { IsStandbyCluster: false, Settings.Pause: false, Leadership: Led led } }
+        && led.Lease.Holder == world.Self && led.Lease.Epoch.Generation == world.State.Generation;
 
     /// <summary>
     /// A server that was started as a standby needs an election and a new timeline to accept writes again. The agent therefore waits for
@@ -26,8 +26,8 @@ internal static class QuorumDecisions
     /// </summary>
     internal static Decision? WithoutQuorum(NodeView view)
     {
-        if (view.Data is not PresentData data || !IsRecordedPrimary(view)) return null;
-        if (view.UnrenewedSinceMs is not { } sinceMs)
+        if (view.Data is not PresentData data || !IsRecordedPrimary(view.Observed)) return null;
+        if (view.Memory.Lease.UnrenewedSinceMs is not { } sinceMs)
         {
             // A standby may never open for connections, and the lease is being renewed meanwhile.
             return data.IsStandby && view.Server is ServerStarting { IsStopping: false }
@@ -49,5 +49,5 @@ internal static class QuorumDecisions
 
     /// <summary>Whether the read-only start is still being awaited although the lease has been renewed again.</summary>
     internal static bool StartsReadOnlyInVain(NodeView view) =>
-        view is { RunningAction: ActionKind.StartStandby, UnrenewedSinceMs: null } && IsRecordedPrimary(view);
+        view is { Observed.Action.Running: ActionKind.StartStandby, Memory.Lease.UnrenewedSinceMs: null } && IsRecordedPrimary(view.Observed);
 }

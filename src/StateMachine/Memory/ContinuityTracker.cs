@@ -14,22 +14,22 @@ public sealed record ContinuityTracker(bool HasStreamed, bool HasRunAsPrimary, l
     public static ContinuityTracker None { get; } = new(false, false, null);
 
     /// <summary>Takes note of a look.</summary>
-    public ContinuityTracker Observe(NodeView view)
+    public ContinuityTracker Observe(NodeObservation world)
     {
-        bool hasStreamed = view.Server is StandbyServer { IsStreaming: true } || (HasStreamed && view.Server is not ServerStopped);
-        bool hasRunAsPrimary = HasRunAsPrimary || ServerFacts.RunsAsPrimary(view.Server);
-        long? sinceMs = CurrentSinceMs ?? (view.StateIsCurrent ? view.NowMs : null);
+        bool hasStreamed = world.Server is StandbyServer { IsStreaming: true } || (HasStreamed && world.Server is not ServerStopped);
+        bool hasRunAsPrimary = HasRunAsPrimary || ServerFacts.RunsAsPrimary(world.Server);
+        long? sinceMs = CurrentSinceMs ?? (world.StateIsCurrent ? world.NowMs : null);
         return (hasStreamed, hasRunAsPrimary, sinceMs) == (HasStreamed, HasRunAsPrimary, CurrentSinceMs) ? this : new(hasStreamed, hasRunAsPrimary, sinceMs);
     }
 
     /// <summary>The value of <see cref="NodeView.UnheardStandbys"/>.</summary>
-    public (NodeName First, long SinceMs)? Unheard(NodeView view, ExpiryTimers clock)
+    public (NodeName First, long SinceMs)? Unheard(NodeObservation world, ExpiryTimers clock)
     {
-        if (HasRunAsPrimary || CurrentSinceMs is not { } sinceMs || view.State.Leader != view.Self
-            || view.State.FeatureLevel < FeatureLevels.DataSafetyLevel) return null;
-        foreach ((NodeName name, Member member) in view.State.Members)
+        if (HasRunAsPrimary || CurrentSinceMs is not { } sinceMs || world.State.Leader != world.Self
+            || world.State.FeatureLevel < FeatureLevels.DataSafetyLevel) return null;
+        foreach ((NodeName name, Member member) in world.State.Members)
         {
-            if (name == view.Self || member is not { Presence: MemberPresence.Alive, Fence: null, HighWater: not null }) continue;
+            if (name == world.Self || member is not { Presence: MemberPresence.Alive, Fence: null, HighWater: not null }) continue;
             if (member.Report.Flushed is null || clock.TouchAtMs(name) <= sinceMs) return (name, sinceMs);
         }
         return null;

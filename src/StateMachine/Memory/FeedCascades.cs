@@ -28,11 +28,11 @@ public static class FeedCascades
     }
 
     /// <summary>The standbys between this node and the leader, nearest first.</summary>
-    public static ImmutableArray<NodeName> Relays(NodeView view)
+    public static ImmutableArray<NodeName> Relays(NodeObservation world, ServerView server)
     {
-        if (view is not { Traits.ReplicateFrom: not null, Server: StandbyServer { Upstream: { } next }, State.Leader: { } leader }) return [];
+        if (world is not { Traits.ReplicateFrom: not null, State.Leader: { } leader } || server is not StandbyServer { Upstream: { } next }) return [];
         ImmutableArray<NodeName> relays = [];
-        for (; next != leader && !relays.Contains(next); next = WalSources.Of(view.State, next, TagOf(view.State, next), leader))
+        for (; next != leader && !relays.Contains(next); next = WalSources.Of(world.State, next, TagOf(world.State, next), leader))
             relays = relays.Add(next);
         return relays;
     }

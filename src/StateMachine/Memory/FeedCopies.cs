@@ -51,28 +51,30 @@ public sealed record FeedCopies
         Unproven.Contains(copy.Name) && KeptFrom.TryGetValue(copy.Name, out uint kept) && copy.CatalogXmin is { } needed && !IsUpTo(kept, needed);
 
     /// <summary>Takes note of the copies, and of what the primary keeps. What a promoted standby has of them stays as it was then.</summary>
-    public FeedCopies Observe(NodeView view) =>
-        !AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots ? None
-        : view.Server is StandbyServer standby ? Observe(view, standby)
+    public FeedCopies Observe(NodeObservation world) =>
+        !AgentCopies(world) || !world.State.Settings.CopiesLogicalSlots ? None
+        : world.Server is StandbyServer standby ? Observe(world, standby)
         : this;
 
-    private FeedCopies Observe(NodeView view, StandbyServer standby)
+    private FeedCopies Observe(NodeObservation world, StandbyServer standby)
     {
-        string[] feeds = [.. view.State.Settings.PermanentSlots.Where(static feed => feed.IsLogical).Select(static feed => feed.Name)];
-        List<ReplicationSlot> copies = [.. view.Slots.Where(slot => !slot.IsPhysical && feeds.Contains(slot.Name))];
+        string[] feeds = [.. world.State.Settings.PermanentSlots.Where(static feed => feed.IsLogical).Select(static feed => feed.Name)];
+        List<ReplicationSlot> copies = [.. world.Slots.All.Where(slot => !slot.IsPhysical && feeds.Contains(slot.Name))];
         // While nobody leads what is proven stays so; but an agent that was started since does not know of it. With the last primary nothing changes for its
         // consumers.
-        if (view.State.Lease is not { } lease || lease.Holder == view.Self)
-            return view.State.LatestPromotion?.Node != view.Self ? WithUnproven(copies) : this;
-        bool isSame = Life.Epoch == lease.Epoch && Life.PostmasterStart == view.PostmasterStartUnixUs;
-        ImmutableArray<NodeName> relays = FeedCascades.Relays(view);
+        if (world.State.Lease is not { } lease || lease.Holder == world.Self)
+            return world.State.LatestPromotion?.Node != world.Self ? WithUnproven(copies) : this;
+        bool isSame = Life.Epoch == lease.Epoch && Life.PostmasterStart == world.Postgres.PostmasterStartUnixUs;
+        ImmutableArray<NodeName> relays = FeedCascades.Relays(world, standby);
         FeedCopies next = isSame && !(standby.IsStreaming && (IsInterrupted || !relays.SequenceEqual(Relays)))
             ? this
-            : new() { Life = (lease.Epoch, view.PostmasterStartUnixUs, view.NowMs), Relays = relays, LackingSinceMs = isSame ? LackingSinceMs : null };
+            : new() { Life = (lease.Epoch, world.Postgres.PostmasterStartUnixUs, world.NowMs), Relays = relays, LackingSinceMs = isSame
+                ? LackingSinceMs
+                : null };
         if (next.IsInterrupted == standby.IsStreaming) next = next with { IsInterrupted = !standby.IsStreaming };
         bool lacks = feeds.Any(feed => IsThere(lease, feed) && !copies.Exists(copy => copy.Name == feed));
-        if (lacks != next.LackingSinceMs is not null) next = next with { LackingSinceMs = lacks ? view.NowMs : null };
-        if (view.Horizons is { Own: { } own } told && told.Epoch == lease.Epoch && told.AskedMs >= next.Life.SinceMs)
+        if (lacks != next.LackingSinceMs is not null) next = next with { LackingSinceMs = lacks ? world.NowMs : null };
+        if (world.Slots.Horizons is { Own: { } own } told && told.Epoch == lease.Epoch && told.AskedMs >= next.Life.SinceMs)
             foreach (ReplicationSlot copy in copies) next = next.Judge(copy, own, told.Feeds);
         return next.WithUnproven(copies);
     }
@@ -106,11 +108,11 @@ public sealed record FeedCopies
     private static bool IsUpTo(uint one, uint other) => unchecked((int)(one - other)) <= 0;
 
     /// <summary>Whether the server of a node copies logical slots by itself.</summary>
-    public static bool ServerCopies(NodeView view) => view.Report.ServerVersion is 0 or >= CopyingMajor * 10_000;
+    public static bool ServerCopies(NodeObservation world) => world.Report.ServerVersion is 0 or >= CopyingMajor * 10_000;
 
     /// <summary>Whether the agent copies them: before version 17, and to cascading replicas, which PostgreSQL cannot synchronize.</summary>
-    public static bool AgentCopies(NodeView view) =>
-        !ServerCopies(view) || view is { Report.ServerVersion: > 0, Traits: { ReplicateFrom: not null, NoStream: false } };
+    public static bool AgentCopies(NodeObservation world) =>
+        !ServerCopies(world) || world is { Report.ServerVersion: > 0, Traits: { ReplicateFrom: not null, NoStream: false } };
 
     /// <summary>Whether the primary says that it has a slot, and not only that it is about to make it.</summary>
     internal static bool IsThere(LeaderLease lease, string name) => lease.Slots.Any(told => told.Name == name && told.Position.IsValid);

@@ -18,13 +18,13 @@ public sealed record RemoteOutage(Epoch Epoch, NodeName Candidate, long SinceMs)
     private const long ReceiverTimeoutMs = 5_000;
 
     /// <summary>What the standby leader knows after one turn; null on other members and while it is not the only one that is cut off.</summary>
-    internal static RemoteOutage? Observe(RemoteOutage? known, NodeView world)
+    internal static RemoteOutage? Observe(RemoteOutage? known, NodeObservation world)
     {
         ClusterState state = world.State;
         if (state is not { IsStandbyCluster: true, Leadership: Led led } || led.Lease.Holder != world.Self) return null;
         if (known?.Epoch != led.Lease.Epoch) known = null;
         // PostgreSQL is being stopped for this very reason, and the reason is needed for the release.
-        if (known is not null && known.IsOver(world) && (world.IsBusy || world.Server is ServerStopped)) return known;
+        if (known is not null && known.IsOver(world, walArrivedAtMs: 0) && (world.IsBusy || world.Server is ServerStopped)) return known;
         if (!CannotReachRemote(world) || !IsLeaderCutOff(state)) return null;
         bool Reaches(Member member) => member.Name != world.Self && !member.Report.CannotReachRemote
             && SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline, primaryRuns: false) is null;
@@ -37,20 +37,20 @@ public sealed record RemoteOutage(Epoch Epoch, NodeName Candidate, long SinceMs)
         state is { IsStandbyCluster: true, Leadership: Led led } && state.Members.GetValueOrDefault(led.Lease.Holder) is { Report.CannotReachRemote: true };
 
     /// <summary>The value of <see cref="MemberReport.CannotReachRemote"/>. A member that has had no answer yet counts as cut off.</summary>
-    internal static bool CannotReachRemote(NodeView world)
+    internal static bool CannotReachRemote(NodeObservation world)
     {
         ClusterState state = world.State;
         if (state is not { FeatureLevel: >= FeatureLevels.StallsLevel, IsStandbyCluster: true, Settings.Remote.Host.Length: > 0 }
-            || world.Remote?.IsCurrent(state, world.NowMs) == true) return false;
+            || world.Remote.Sight?.IsCurrent(state, world.NowMs) == true) return false;
         return state.Leader == world.Self ? world.Server is StandbyServer { IsStreaming: false } : IsLeaderCutOff(state);
     }
 
     /// <summary>Whether the standby leader has waited long enough, and gives its leadership to <see cref="Candidate"/>.</summary>
-    internal bool IsOver(NodeView view)
+    internal bool IsOver(NodeObservation world, long walArrivedAtMs)
     {
-        long limitMs = StallLimits.LimitMs(view);
+        long limitMs = StallLimits.LimitMs(world);
         // The time that the WAL receiver needed to notice the silence counts towards the timeout.
-        long silentMs = Math.Clamp(SinceMs - view.WalArrivedAtMs, 0, Math.Min(ReceiverTimeoutMs, limitMs / 3));
-        return view.NowMs - SinceMs + silentMs >= limitMs && StallLimits.WhyNothingIsDone(view) is null;
+        long silentMs = Math.Clamp(SinceMs - walArrivedAtMs, 0, Math.Min(ReceiverTimeoutMs, limitMs / 3));
+        return world.NowMs - SinceMs + silentMs >= limitMs && StallLimits.WhyNothingIsDone(world) is null;
     }
 }

@@ -35,21 +35,22 @@ public static class StallLimits
     }
 
     /// <summary>Without a quorum the reports are out of date, and no other member can be elected.</summary>
-    internal static bool HasQuorum(NodeView view, long renewedMs) =>
-        view.StateIsCurrent && view.NowMs - renewedMs <= view.State.Settings.RenewalIntervalMs + view.State.Settings.RetryTimeoutMs;
+    internal static bool HasQuorum(NodeObservation world, long renewedMs) =>
+        world.StateIsCurrent && world.NowMs - renewedMs <= world.State.Settings.RenewalIntervalMs + world.State.Settings.RetryTimeoutMs;
 
     /// <summary>How many crashes within <see cref="StallTracker.CrashWindowMs"/> are a crash loop.</summary>
-    internal static int CrashLimit(NodeView view) => Crashes << Backoff(view);
+    internal static int CrashLimit(NodeObservation world, StallTracker stall) => Crashes << Backoff(world, stall);
 
     /// <summary>Whether a shutdown still has time. After the timeout it becomes a fast shutdown, which gets the same time again.</summary>
-    internal static bool AwaitsShutdown(NodeView view, StallTracker stall) => stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(view);
+    internal static bool AwaitsShutdown(NodeObservation world, StallTracker stall) =>
+        stall.Cause == StallCause.ShuttingDown && stall.StalledMs < 2 * LimitMs(world);
 
     /// <summary>Why the operator has to act, or null.</summary>
-    internal static string? WhyNothingIsDone(NodeView view) =>
-        view.State.Settings.Pause ? "the cluster is paused" : view.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
+    internal static string? WhyNothingIsDone(NodeObservation world) =>
+        world.State.Settings.Pause ? "the cluster is paused" : world.State.Settings.PrimaryStallTimeoutMs == 0 ? "primary_stall_timeout is 0" : null;
 
     /// <inheritdoc cref="TimeoutMs"/>
-    internal static long LimitMs(NodeView view) => TimeoutMs(view.State.Settings);
+    internal static long LimitMs(NodeObservation world) => TimeoutMs(world.State.Settings);
 
     /// <summary>How long a stall may last. With 0 nothing is replaced, but health checks still fail after the default time.</summary>
     internal static long TimeoutMs(DynamicConfiguration settings) =>
@@ -60,11 +61,11 @@ public static class StallLimits
     /// within ten minutes on, such a successor needs twice the crashes each time, and serves clients between them.
     /// The other causes do not back off, because no new client commits while they last.
     /// </summary>
-    private static int Backoff(NodeView view)
+    private static int Backoff(NodeObservation world, StallTracker stall)
     {
-        EventRecord[] recent = [.. view.State.Events.Where(record =>
-            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && view.UnixNowMs - record.UnixMs < BackoffWindowMs)];
-        return recent is [.., var last] && view.Stall.FirstCrashUnixMs - last.UnixMs < EarlyCrashMs
+        EventRecord[] recent = [.. world.State.Events.Where(record =>
+            record.Event is VacancyOpened { Reason: VacancyReason.Stalled } && world.UnixNowMs - record.UnixMs < BackoffWindowMs)];
+        return recent is [.., var last] && stall.FirstCrashUnixMs - last.UnixMs < EarlyCrashMs
             ? Math.Min(recent.Length - 1, LongestBackoff)
             : 0;
     }

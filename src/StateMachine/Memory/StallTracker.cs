@@ -82,14 +82,14 @@ public sealed record StallTracker
     /// <param name="lookedMs">When the look at PostgreSQL began.</param>
     /// <param name="renewedMs">When this node applied the last renewal of the lease.</param>
     /// <param name="namesFail">Whether the attempts to change synchronous_standby_names fail.</param>
-    internal StallTracker Observe(NodeView world, PortProbe probe, long lookedMs, long renewedMs, bool namesFail = false)
+    internal StallTracker Observe(NodeObservation world, PortProbe probe, long lookedMs, long renewedMs, bool namesFail = false)
     {
         if (StallLimits.Target(world.State) is not { } target || target.Leader != world.Self) return None;
         // A stop or a restart that the agent ordered has limits of its own, and is no crash.
-        if (world.RunningAction is ActionKind.Stop or ActionKind.Restart && Cause != StallCause.CrashLoop) return None;
+        if (world.Action.Running is ActionKind.Stop or ActionKind.Restart && Cause != StallCause.CrashLoop) return None;
         StallTracker known = Epoch == target.Epoch ? this : None with { Epoch = target.Epoch };
-        if (world.RunningAction is null && world.IsOutdated) return known;
-        if (world.RunningAction is null && world.Server is ServerStopped or ServerRemnants)
+        if (world.Action.Running is null && world.Action.IsOutdated) return known;
+        if (world.Action.Running is null && world.Server is ServerStopped or ServerRemnants)
         {
             // After the fence, the cause is needed for the release.
             bool isOver = known.Cause != StallCause.None && (StallLimits.AwaitsShutdown(world, known) || world.State.Settings.Pause);
@@ -105,7 +105,7 @@ public sealed record StallTracker
         {
             StandbyServer or ServerUnresponsive or ServerRefusing when world.State.IsStandbyCluster && isSilent => StallCause.NotAccepting,
             _ when world.State.IsStandbyCluster => StallCause.None,
-            _ when known.CrashesMs.Count > 0 && known.CrashesMs.Count >= StallLimits.CrashLimit(world with { Stall = known }) => StallCause.CrashLoop,
+            _ when known.CrashesMs.Count > 0 && known.CrashesMs.Count >= StallLimits.CrashLimit(world, known) => StallCause.CrashLoop,
             not (PrimaryServer or ServerUnresponsive or ServerRefusing or ServerStarting { IsStopping: true }) => StallCause.None,
             _ when isSilent => StallCause.NotAccepting,
             PrimaryServer { IsShuttingDown: true } or ServerStarting => StallCause.ShuttingDown,
@@ -133,7 +133,7 @@ public sealed record StallTracker
     internal static bool NeedsOperator(StallCause cause) => cause is StallCause.CatalogLocked or StallCause.SyncNotApplied;
 
     /// <summary>In a fast crash loop the agent's query rarely succeeds, so the shared memory decides where it is known.</summary>
-    private StallTracker CountCrashes(NodeView world, long lookedMs)
+    private StallTracker CountCrashes(NodeObservation world, long lookedMs)
     {
         ImmutableList<long> crashes = CrashesMs.IsEmpty ? CrashesMs : CrashesMs.RemoveAll(atMs => lookedMs - atMs > CrashWindowMs);
         int? memory = world.Server.SharedMemoryId ?? SharedMemoryId;
@@ -151,7 +151,7 @@ public sealed record StallTracker
         };
     }
 
-    private StallTracker Looked(NodeView world, long lookedMs)
+    private StallTracker Looked(NodeObservation world, long lookedMs)
     {
         if (world.Server is not PrimaryServer { Activity: { } now } server)
             return this with { LookedMs = lookedMs, IsWalStuck = false, IsCommitStuck = false, IsSenderStuck = false };
@@ -182,7 +182,7 @@ public sealed record StallTracker
     /// A client that is served while no standby can connect shows that only the replication network is broken. While forks fail, it
     /// shows that the server is overloaded, and a failover would only move the load.
     /// </summary>
-    private StallTracker WatchClients(NodeView world, long lookedMs)
+    private StallTracker WatchClients(NodeObservation world, long lookedMs)
     {
         if (UnreachableSinceMs is not { } since) return this with { UnreachableSinceMs = world.NowMs };
         if (lookedMs < since || world.Server is not PrimaryServer { Activity: { } now }) return this;

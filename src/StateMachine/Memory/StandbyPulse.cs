@@ -79,7 +79,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
 
     /// <summary>Takes note of a look at the primary, and of attempts to reach its standbys.</summary>
     internal static ImmutableSortedDictionary<NodeName, StandbyPulse> Observe(
-        ImmutableSortedDictionary<NodeName, StandbyPulse> known, NodeView world, long lookedMs, ImmutableArray<Contact> contacts)
+        ImmutableSortedDictionary<NodeName, StandbyPulse> known, NodeObservation world, long lookedMs, ImmutableArray<Contact> contacts)
     {
         if (world.Server is not PrimaryServer server || world.State.Settings.SynchronousMode == SynchronousMode.Off) return known.Clear();
         foreach ((NodeName node, _) in world.State.Members)
@@ -102,7 +102,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// With <c>remote_apply</c>, a standby that flushes WAL but does not replay it holds up commits too. Its replay counts
     /// until it moves again, or the standby would return to the set as soon as no commit waits for it.
     /// </summary>
-    private static StandbyPulse Looked(StandbyPulse? before, ConnectedStandby row, PrimaryServer server, NodeView world, long lookedMs)
+    private static StandbyPulse Looked(StandbyPulse? before, ConnectedStandby row, PrimaryServer server, NodeObservation world, long lookedMs)
     {
         if (before is not null && lookedMs <= before.SeenMs) return before;
         Lsn<FlushEnd> replayed = ((Lsn)row.ReplayLsn).As<FlushEnd>();
@@ -156,7 +156,7 @@ public sealed record StandbyPulse(Lsn<FlushEnd> FlushLsn, long SeenMs, bool IsOw
     /// <summary>The server as if the connections of those that count as gone were closed.</summary>
     internal static PrimaryServer WithoutLost(NodeView view, PrimaryServer server)
     {
-        foreach ((NodeName node, StandbyPulse pulse) in view.Sync.Pulses)
+        foreach ((NodeName node, StandbyPulse pulse) in view.Memory.Sync.Pulses)
         {
             if (pulse.IsLost(view.State.Settings.TtlMs) && ServerFacts.RowOf(server, node) is { } row)
                 server = server with { Standbys = server.Standbys.Remove(row) };

@@ -14,7 +14,7 @@ public sealed record StreamTracker(NodeName Upstream, Lsn Reached, long SinceMs)
     private const long ReportAfterMs = 8_000;
 
     /// <summary>Takes note of an observation. Null while the replica gets WAL, or its upstream is not expected to send any.</summary>
-    internal static StreamTracker? Observe(StreamTracker? before, NodeView world, ServerView server)
+    internal static StreamTracker? Observe(StreamTracker? before, NodeObservation world, ServerView server)
     {
         if (server is not StandbyServer { IsStreaming: false, Upstream: { } upstream } standby || world.State.Leadership is not Led
             || world.State.Members.GetValueOrDefault(upstream) is not { Presence: MemberPresence.Alive, Report.State: PostgresState.Running }) return null;
@@ -24,7 +24,7 @@ public sealed record StreamTracker(NodeName Upstream, Lsn Reached, long SinceMs)
     }
 
     /// <summary>The problem; null when it is too early, or another problem names the cause.</summary>
-    internal MemberProblem? Problem(NodeView world)
+    internal MemberProblem? Problem(NodeObservation world)
     {
         if (world.NowMs - SinceMs < ReportAfterMs || world.Server is not StandbyServer { MissingSegment: "" } standby
             || world.Report.Problems.Items.Any(static known => known.Code == ProblemCodes.ReplicationRefused)) return null;

@@ -40,7 +40,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     private long UnsettledMs { get; init; } = SinceMs;
 
     /// <summary>Takes note of the member's task.</summary>
-    internal static TaskTracker? Observe(TaskTracker? known, NodeView world, bool isConfigured)
+    internal static TaskTracker? Observe(TaskTracker? known, NodeObservation world, bool isConfigured)
     {
         if (!world.StateIsCurrent || world.State.Operation?.Step.TaskOf(world.Self) is not { IsOpen: true } task)
             return known is { IsOpen: true } ? known with { IsOpen = false } : known;
@@ -55,15 +55,21 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     }
 
     /// <summary>Adds the task to what operators ask of the node. A direct request goes first.</summary>
-    internal NodeView Ask(NodeView world)
+    internal (RequestObservation Request, MemberTask? RequestedBy) Ask(NodeObservation world)
     {
-        if (!IsOpen || Failure is not null) return world;
+        RequestObservation asked = world.Request;
+        if (!IsOpen || Failure is not null) return (asked, null);
         if (Task.Reclones)
-            world = world with { IsCloneAsked = world.IsCloneAsked || HasBegun, CloneFromLeader = world.CloneFromLeader
-                || Task.Kind == TaskKind.RecloneFromLeader };
-        return HasBegun || world.Request != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
-            ? world
-            : world with { Request = Request, RequestedBy = Task };
+        {
+            asked = asked with
+            {
+                IsCloneAsked = asked.IsCloneAsked || HasBegun,
+                CloneFromLeader = asked.CloneFromLeader || Task.Kind == TaskKind.RecloneFromLeader,
+            };
+        }
+        return HasBegun || asked.Kind != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
+            ? (asked, null)
+            : (asked with { Kind = Request }, Task);
     }
 
     /// <summary>Takes note of the turn's decision, and adds what the task needs beside it.</summary>
@@ -73,7 +79,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         if (Task.Kind == TaskKind.CheckRemote) return (this, RemoteSeen(view) is null ? new LookAtRemote() : null);
         if (view.RequestedBy is null) return (this, null);
         if (decision.Effects.OfType<RefuseRequest>().FirstOrDefault() is { } refusal) return (Fail(refusal.Reason, view.NowMs), null);
-        if (Task.Interrupts && !HasInterrupted) return (this with { HasInterrupted = true }, view.RunningAction is null ? null : new CancelAction());
+        if (Task.Interrupts && !HasInterrupted) return (this with { HasInterrupted = true }, view.Observed.Action.Running is null ? null : new CancelAction());
         return Task.Reclones && decision.IsTrouble && view.NowMs - UnsettledMs > BlockedMs
             ? (Fail($"reinitialize was not started: {decision.Reason}", view.NowMs), null)
             : (this, null);
@@ -97,16 +103,16 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     }
 
     /// <summary>The report that is due, or null.</summary>
-    internal ReportTask? Report(NodeView view, long lookedMs, string? rejectedSettings)
+    internal ReportTask? Report(NodeView view)
     {
         if (!IsOpen) return null;
-        (TaskState state, string reason) = Failure is { } failure ? (TaskState.Failed, failure.Reason) : Progress(view, lookedMs, rejectedSettings);
+        (TaskState state, string reason) = Failure is { } failure ? (TaskState.Failed, failure.Reason) : Progress(view);
         return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason) : null;
     }
 
     /// <summary>The problem of a re-clone that failed recently, or null.</summary>
-    internal MemberProblem? Problem(NodeView world) =>
-        Task.Reclones && Failure is { } failure && world.NowMs - failure.AtMs < ProblemMs && !world.IsCloneAsked && !HasOtherData(world)
+    internal MemberProblem? Problem(NodeObservation world) =>
+        Task.Reclones && Failure is { } failure && world.NowMs - failure.AtMs < ProblemMs && !world.Request.IsCloneAsked && !HasOtherData(world)
             ? new(ProblemCodes.ReinitFailed, $"{failure.Reason}; the old data was kept. Fix the cause and run reinit again")
             : null;
 
@@ -119,11 +125,11 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
 
     private TaskTracker Fail(string reason, long nowMs) => this with { Failure = (reason, nowMs) };
 
-    private bool HasOtherData(NodeView view) => Task.Reclones && view.Data is PresentData data && data.Incarnation != Task.Incarnation;
+    private bool HasOtherData(NodeObservation world) => Task.Reclones && world.Data is PresentData data && data.Incarnation != Task.Incarnation;
 
-    private RemoteSight? RemoteSeen(NodeView view) => view.Remote is { } remote && remote.SeenMs > SinceMs ? remote : null;
+    private RemoteSight? RemoteSeen(NodeView view) => view.Observed.Remote.Sight is { } remote && remote.SeenMs > SinceMs ? remote : null;
 
-    private (TaskState State, string Reason) Progress(NodeView view, long lookedMs, string? rejectedSettings)
+    private (TaskState State, string Reason) Progress(NodeView view)
     {
         bool runs = !view.IsBusy && view.Server is PrimaryServer or StandbyServer;
         if (Task.Reclones) return RecloneProgress(view, runs);
@@ -133,16 +139,16 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
                 return (TaskState.Failed, "the remote primary accepts writes again, so a promotion would cause split brain. Run demote-cluster there again");
             return (RemoteSeen(view) is not null || view.NowMs - SinceMs > RemoteMs ? TaskState.Done : TaskState.Pending, "");
         }
-        bool isComplete = Task.Kind == TaskKind.Verify ? lookedMs - UnsettledMs >= SettleMs && HasReplayed(view) : HasRestarted;
+        bool isComplete = Task.Kind == TaskKind.Verify ? view.Observed.Postgres.LookedMs - UnsettledMs >= SettleMs && HasReplayed(view) : HasRestarted;
         if (!runs || !isComplete) return (TaskState.Pending, "");
         // PostgreSQL runs, but with its previous settings. A position is awaited regardless of the settings.
-        return rejectedSettings is { } rejected && !Task.Position.IsValid ? (TaskState.Failed, rejected) : (TaskState.Done, "");
+        return view.Observed.Postgres.RejectedSettings is { } rejected && !Task.Position.IsValid ? (TaskState.Failed, rejected) : (TaskState.Done, "");
     }
 
     private (TaskState State, string Reason) RecloneProgress(NodeView view, bool runs)
     {
-        bool isReplacing = HasBegun && (view.RunningAction == ActionKind.Clone || view.Data is NoData);
-        if (!HasOtherData(view)) return (isReplacing ? TaskState.Begun : TaskState.Pending, "");
+        bool isReplacing = HasBegun && (view.Observed.Action.Running == ActionKind.Clone || view.Data is NoData);
+        if (!HasOtherData(view.Observed)) return (isReplacing ? TaskState.Begun : TaskState.Pending, "");
         if (HasBegun) return (runs ? TaskState.Done : TaskState.Begun, "");
         // An earlier run of the agent, a rewind or an operator has replaced the data that the task names.
         return (TaskState.Failed, "reinitialize was not started, because the data was replaced after the request");

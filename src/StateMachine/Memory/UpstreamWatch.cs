@@ -35,7 +35,7 @@ public sealed record UpstreamWatch(NodeName? Upstream, bool Runs, long ToldMs, i
     /// <summary>Takes note of a look.</summary>
     /// <param name="world">The look at the world.</param>
     /// <param name="server">The processes, with the upstream that is known.</param>
-    public UpstreamWatch Observe(NodeView world, ServerView server)
+    public UpstreamWatch Observe(NodeObservation world, ServerView server)
     {
         if (server is not StandbyServer { Upstream: { } upstream } standby || !world.State.Members.TryGetValue(upstream, out Member? member)) return None;
         if (world.IsBusy || !world.StateIsCurrent) return IsDue ? this with { IsDue = false } : this;

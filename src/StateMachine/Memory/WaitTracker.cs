@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
@@ -17,7 +18,7 @@ public sealed record WaitTracker(Decision Decision, long SinceMs)
         : new(decision, before?.Decision.Rule == decision.Rule ? before.SinceMs : nowMs);
 
     /// <summary>The problem; null while the wait may be a normal one, which includes the expiry of a lease.</summary>
-    internal MemberProblem? Problem(NodeView world)
+    internal MemberProblem? Problem(NodeObservation world)
     {
         long limitMs = Math.Max(ShortestLimitMs, world.State.Settings.TtlMs);
         return world.NowMs - SinceMs < limitMs ? null : new(ProblemCodes.WaitOverdue,

@@ -27,21 +27,23 @@ public sealed partial class NodeCore
     /// <summary>Second half of a turn: what the node does about what it knows.</summary>
     /// <param name="seen">The look.</param>
     /// <param name="view">What <see cref="See"/> made of it.</param>
-    public NodeOutput Decide(Observed seen, NodeView view)
+    public NodeOutput Decide(NodeObservation seen, NodeView view)
     {
-        underWay = seen.UnderWay;
-        LeaseKeeper proven = state.Lease;
-        var outbox = new Outbox(proposer, state, seen.UnderWay);
-        bool hasPostgres = view.Kind == PeerKind.Data, isRefused = ReadinessDecisions.RefusalOf(view) is not null;
+        underWay = seen.Raft.UnderWay;
+        LeaseKeeper proven = state.Lease.Keeper;
+        var outbox = new Outbox(proposer, state, seen.Raft.UnderWay);
+        bool hasPostgres = view.Observed.Kind == PeerKind.Data, isRefused = ReadinessDecisions.RefusalOf(view) is not null;
         bool isRegistered = !isRefused && Register(outbox, seen, view);
         bool renews = hasPostgres && !isRefused && KeepUp(outbox, view);
         PromisedRound? asks = hasPostgres ? KeepFailsafe(outbox, seen, view) : null;
-        if (seen.LeadsGroup && (hasPostgres || !isRefused))
+        if (seen.Raft.LeadsGroup && (hasPostgres || !isRefused))
         {
             ImmutableArray<RaftLeaderDuty> duties =
-                RaftLeaderDuties.Decide(self, view.State, seen.Clock, view.NowMs, seen.StartedMs, view.Promise, view.UnixNowMs, view.Lease, seen.Disconnected);
+                RaftLeaderDuties.Decide(self, view.State, seen.Raft.Timers, view.NowMs, seen.Agent.StartedMs,
+                    view.Observed.Failsafe.Promise, view.UnixNowMs, view.Lease, seen.Raft.Disconnected);
             foreach (RaftLeaderDuty duty in duties) outbox.Post(duty.Command);
-            if (view is { StateIsCurrent: true, State.Operation: not null } && !seen.UnderWay.Any(static command => command is AdvanceOperation or EndOperation)
+            if (view is { StateIsCurrent: true, State.Operation: not null }
+                && !seen.Raft.UnderWay.Any(static command => command is AdvanceOperation or EndOperation)
                 && OperationRules.Due(new(view.State, view.UnixNowMs)) is { } move) outbox.Post(move);
         }
         Decision decision = NodeDecisions.Decide(view);
@@ -49,8 +51,9 @@ public sealed partial class NodeCore
         if (!isRefused) effects = KeepTask(outbox, seen, view, decision, effects);
         if (hasPostgres && !isRefused) effects = KeepSynchronous(outbox, seen, view, decision, effects);
         if (hasPostgres && ClientRules.Due(view) is { IsEmpty: false } waiting) effects = effects.Add(new ResumePoolers(view.State.HeldClients!, waiting));
-        if (!isRefused && view.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs)) effects = effects.Add(new ForgetFence(told));
-        if (!isRefused && view is { Discarded: { } wal, HasReported: true, State.FeatureLevel: >= FeatureLevels.DataSafetyLevel })
+        if (!isRefused && view.Observed.Fencing.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs))
+            effects = effects.Add(new ForgetFence(told));
+        if (!isRefused && view is { Observed.Directory.Discarded: { } wal, HasReported: true, State.FeatureLevel: >= FeatureLevels.DataSafetyLevel })
         {
             if (ClusterStateMachine.RecordsDiscarded(view.State, self, wal)) effects = effects.Add(new ForgetDiscarded(wal));
             else outbox.Post(new ReportDiscardedWal(self, wal));
@@ -61,37 +64,37 @@ public sealed partial class NodeCore
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
         WaitTracker? wait = WaitTracker.Observe(outbox.State.Wait, decision, view.NowMs);
         if (wait != outbox.State.Wait) outbox.State = outbox.State with { Wait = wait };
-        NodeState next = outbox.State;
+        NodeMemory next = outbox.State;
         long wakeAtMs = Math.Min(WakeAtMs(next, seen, view, renews), addresses.FreeAtMs > 0 ? addresses.FreeAtMs : long.MaxValue);
         return new()
         {
-            First = Close(proven, next, adopts ? ArmingChange.Arm : next.Found.Arming),
-            Mark = next.Found.Mark,
-            Awaited = view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view) ? view.FeedStandbys : null,
+            First = Close(proven, next, adopts ? ArmingChange.Arm : view.Arming),
+            Mark = view.ManagedMark,
+            Awaited = view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view.Observed) ? view.Memory.Slots.FeedStandbys : null,
             Proposals = outbox.Proposals,
             Effects = effects,
             Addresses = addresses,
             Asks = asks,
             Reaches = reaches,
-            Probes = StallRules.TargetOf(view),
+            Probes = StallRules.TargetOf(view.Observed),
             Decision = decision,
             View = view,
             IsRegistered = isRegistered,
             LooksAgain = hasPostgres
-                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.LookedMs) || RoutineProposals.NeedsLook(view, seen.LookedMs)
-                    || (next.Task is { IsOpen: true, Task.Kind: TaskKind.Verify } && view.NowMs - seen.LookedMs >= OperationRules.LookMs)),
-            TriesUpstream = next.Source.IsDue,
+                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.Postgres.LookedMs) || RoutineProposals.NeedsLook(view, seen.Postgres.LookedMs)
+                    || (next.Task is { IsOpen: true, Task.Kind: TaskKind.Verify } && view.NowMs - seen.Postgres.LookedMs >= OperationRules.LookMs)),
+            TriesUpstream = next.Replication.Source.IsDue,
             WakeAtMs = wakeAtMs,
             Proven = proven,
         };
     }
 
     /// <summary>Whether the log has this voter as it is; proposes it else.</summary>
-    private bool Register(Outbox outbox, Observed seen, NodeView view)
+    private bool Register(Outbox outbox, NodeObservation seen, NodeView view)
     {
-        if (view.State.Peers.TryGetValue(self, out Peer? known) && known == (known.IsNonVoter ? seen.Own with { IsNonVoter = true } : seen.Own))
+        if (view.State.Peers.TryGetValue(self, out Peer? known) && known == (known.IsNonVoter ? seen.Raft.Own with { IsNonVoter = true } : seen.Raft.Own))
             return view.StateIsCurrent;
-        if (known is not null || view.StateIsCurrent) outbox.Post(new RegisterPeer(seen.Own));
+        if (known is not null || view.StateIsCurrent) outbox.Post(new RegisterPeer(seen.Raft.Own));
         return false;
     }
 
@@ -122,23 +125,23 @@ public sealed partial class NodeCore
     private static void Remember(Outbox outbox, RoutineMemory routine) => outbox.State = outbox.State with { Routine = routine };
 
     /// <summary>Records the topology, and asks its members while there are no renewals.</summary>
-    private static PromisedRound? KeepFailsafe(Outbox outbox, Observed seen, NodeView view)
+    private static PromisedRound? KeepFailsafe(Outbox outbox, NodeObservation seen, NodeView view)
     {
         if (FailsafeRules.Topology(view) is { } topology && outbox.Post(topology, static (lease, _) => lease.ForgetPromises()))
             outbox.State = outbox.State with { Failsafe = outbox.State.Failsafe.Propose(topology) };
-        if (seen.IsAsking || FailsafeRules.Round(view, outbox.State.Failsafe) is not { } round) return null;
+        if (seen.Failsafe.IsAsking || FailsafeRules.Round(view, outbox.State.Failsafe) is not { } round) return null;
         outbox.State = outbox.State with { Failsafe = outbox.State.Failsafe with { AskedAtMs = view.NowMs } };
         // The clock of this turn precedes the first question, as lease rule 1 demands.
         return new(round, view.NowMs);
     }
 
     /// <summary>Works on the member's task in the running operation, and reports its progress.</summary>
-    private static ImmutableArray<Effect> KeepTask(Outbox outbox, Observed seen, NodeView view, Decision decision, ImmutableArray<Effect> effects)
+    private static ImmutableArray<Effect> KeepTask(Outbox outbox, NodeObservation seen, NodeView view, Decision decision, ImmutableArray<Effect> effects)
     {
         if (outbox.State.Task is not { IsOpen: true } known) return effects;
         (TaskTracker task, Effect? beside) = known.After(decision, view);
         outbox.State = outbox.State with { Task = task };
-        if (!seen.UnderWay.Any(static command => command is ReportTask) && task.Report(view, seen.LookedMs, seen.RejectedSettings) is { } report)
+        if (!seen.Raft.UnderWay.Any(static command => command is ReportTask) && task.Report(view) is { } report)
             outbox.Post(report);
         // The refusal of a task goes to the log. The driver would apply it to a direct request.
         if (view.RequestedBy is not null) effects = effects.RemoveAll(static effect => effect is RefuseRequest);
@@ -146,9 +149,9 @@ public sealed partial class NodeCore
     }
 
     /// <summary>Adds the next step of synchronous replication, beside whatever else is done.</summary>
-    private static ImmutableArray<Effect> KeepSynchronous(Outbox outbox, Observed seen, NodeView view, Decision decision, ImmutableArray<Effect> effects)
+    private static ImmutableArray<Effect> KeepSynchronous(Outbox outbox, NodeObservation seen, NodeView view, Decision decision, ImmutableArray<Effect> effects)
     {
-        SyncDuty duty = SyncKeeper.Next(view, seen.LookedMs, seen.UnderWay);
+        SyncDuty duty = SyncKeeper.Next(view, seen.Postgres.LookedMs, seen.Raft.UnderWay);
         if (duty.Command is { } command) outbox.Post(command);
         if (SyncKeeper.BlockedNews(view, duty.Progress) is { } news) outbox.Post(news);
         if (duty.Names is { } names && !effects.Any(static effect => effect is SetNames)) effects = effects.Add(names);
@@ -172,13 +175,13 @@ public sealed partial class NodeCore
     private static NodeName? Watched(NodeView view) => PledgeRules.Reached(view) ?? PledgeRules.Doubted(view);
 
     /// <summary>Remembers a pledge that was sent, and says whom to reach now.</summary>
-    private static NodeName? Watch(Outbox outbox, Observed seen, NodeView view)
+    private static NodeName? Watch(Outbox outbox, NodeObservation seen, NodeView view)
     {
         foreach (Proposal proposal in outbox.Proposals)
             if (proposal.Command is PledgeDetached { IsWithdrawn: false } pledge)
-                outbox.State = outbox.State with { Pledged = (pledge.Epoch, pledge.LastSignIndex) };
-        if (seen.IsReaching || Watched(view) is not { } watched || view.NowMs < PledgeRules.DueMs(view, view.Contact)) return null;
-        outbox.State = outbox.State with { Contact = outbox.State.Contact with { AskedMs = view.NowMs } };
+                outbox.State = outbox.State with { Pledges = outbox.State.Pledges with { Pledged = (pledge.Epoch, pledge.LastSignIndex) } };
+        if (seen.Sync.IsReaching || Watched(view) is not { } watched || view.NowMs < PledgeRules.DueMs(view, view.Memory.Pledges.Contact)) return null;
+        outbox.State = outbox.State with { Pledges = outbox.State.Pledges with { Contact = outbox.State.Pledges.Contact with { AskedMs = view.NowMs } } };
         return watched;
     }
 
@@ -201,7 +204,7 @@ public sealed partial class NodeCore
         (lease, id) => lease.Adopt(id, nowMs, adoption.Claim, adoption.TtlMs);
 
     /// <summary>When something is due at the latest although nothing happens.</summary>
-    private long WakeAtMs(NodeState next, Observed seen, NodeView view, bool renewalWaits)
+    private long WakeAtMs(NodeMemory next, NodeObservation seen, NodeView view, bool renewalWaits)
     {
         ClusterState state = view.State;
         DynamicConfiguration settings = state.Settings;
@@ -213,25 +216,26 @@ public sealed partial class NodeCore
             if (unixMs > view.UnixNowMs) At(now + Math.Max(ShortestScheduleMs, unixMs.Value - view.UnixNowMs));
         }
         if (!renewalWaits && RoutineProposals.Renews(view)) At(next.Routine.RenewedAtMs + settings.RenewalIntervalMs);
-        if (seen.LeadsGroup) At(RaftLeaderDuties.NextDueMs(state, seen.Clock, now, seen.StartedMs, view.Promise, view.Lease));
-        if (view.Promise is { } promise) At(promise.UntilMs);
+        if (seen.Raft.LeadsGroup)
+            At(RaftLeaderDuties.NextDueMs(state, seen.Raft.Timers, now, seen.Agent.StartedMs, view.Observed.Failsafe.Promise, view.Lease));
+        if (view.Observed.Failsafe.Promise is { } promise) At(promise.UntilMs);
         if (FailsafeRules.RoundDueMs(view, next.Failsafe) is var round && round > now) At(round);
-        if (seen.DataProbe.IsLate(now) || seen.RaftProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
-        if (state.Vacancy?.FormerHolder == self && view.VacancyAtMs + ElectionDecisions.YieldMs is var starts && starts > now) At(starts);
+        if (seen.Directory.DiskProbe.IsLate(now) || seen.Raft.DiskProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
+        if (state.Vacancy?.FormerHolder == self && view.Observed.Raft.Timers.VacancyAtMs + ElectionDecisions.YieldMs is var starts && starts > now) At(starts);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
-        if (!seen.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Contact));
+        if (!seen.Sync.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Pledges.Contact));
         if (PledgeRules.NextCheckMs(view) is { } check) At(check);
-        if (next.RemoteOutage is not null || next.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);
+        if (next.RemoteOutage is not null || next.Lease.UnrenewedSinceMs is not null) At(now + StallRules.LookMs);
         if (ClientRules.NextMs(view) is { } clients) At(clients);
         if (next.Task is { IsOpen: true, Task.State: TaskState.Pending }) At(now + OperationRules.LookMs);
-        if (seen.LeadsGroup && state.Operation is not null) At(now + OperationRules.PlanMs);
-        if (next.Lease.IsInDoubt) At(now + DoubtIntervalMs);
-        if (next.Lease.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);
+        if (seen.Raft.LeadsGroup && state.Operation is not null) At(now + OperationRules.PlanMs);
+        if (next.Lease.Keeper.IsInDoubt) At(now + DoubtIntervalMs);
+        if (next.Lease.Keeper.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);
         AtUnix(state.Handover?.ScheduledAtUnixMs);
         AtUnix(state.Members.GetValueOrDefault(self)?.ScheduledRestart?.AtUnixMs);
-        if (seen.LeadsGroup)
+        if (seen.Raft.LeadsGroup)
         {
             foreach ((_, Member member) in state.Members)
                 foreach ((_, ModeOrder order) in member.Orders) AtUnix(order.UntilUnixMs);

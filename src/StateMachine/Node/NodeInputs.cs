@@ -1,54 +1,10 @@
-using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
-using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;
-
-/// <summary>One look at everything around the node, taken once for a whole turn.</summary>
-public sealed record Observed : NodeInput
-{
-    /// <summary>What the driver sees. What the node remembers itself is filled in by <see cref="NodeCore.See"/>.</summary>
-    public required NodeView World { get; init; }
-    /// <summary>The voter that this node is.</summary>
-    public required Peer Own { get; init; }
-    /// <summary>When this node applied what may expire.</summary>
-    public required ExpiryTimers Clock { get; init; }
-    /// <summary>Whether this node leads the Raft group.</summary>
-    public bool LeadsGroup { get; init; }
-    /// <summary>On the Raft leader: the non-voters that have not asked for the Raft log for a ttl; null if there are none.</summary>
-    public IReadOnlySet<NodeName>? Disconnected { get; init; }
-    /// <summary>When this life of the agent began, CLOCK_BOOTTIME milliseconds.</summary>
-    public required long StartedMs { get; init; }
-    /// <summary>When the look at the instance began, CLOCK_BOOTTIME milliseconds.</summary>
-    public required long LookedMs { get; init; }
-    /// <summary>Both clocks, when they could be read at one moment; null else.</summary>
-    public ClockReading? Clocks { get; init; }
-    /// <summary>The latest probe of data directory and WAL.</summary>
-    public DiskProbeResult DataProbe { get; init; } = DiskProbeResult.None;
-    /// <summary>The latest probe of the Raft directory.</summary>
-    public DiskProbeResult RaftProbe { get; init; } = DiskProbeResult.None;
-    /// <summary>The latest probe of the leader's PostgreSQL (<see cref="NodeOutput.Probes"/>).</summary>
-    public PortProbe PortProbe { get; init; } = PortProbe.None;
-    /// <summary>Rounds of questions to which everybody asked said yes since the last turn.</summary>
-    public ImmutableArray<PromisedRound> Promised { get; init; } = [];
-    /// <summary>Whether a round of questions is under way.</summary>
-    public bool IsAsking { get; init; }
-    /// <summary>What came of attempts to reach another node (<see cref="NodeOutput.Reaches"/>) since the last turn.</summary>
-    public ImmutableArray<Contact> Contacts { get; init; } = [];
-    /// <summary>Whether such an attempt is under way.</summary>
-    public bool IsReaching { get; init; }
-    /// <summary>Commands that were proposed and whose end is not known: no second copy of one is proposed.</summary>
-    public required IReadOnlySet<Command> UnderWay { get; init; }
-    /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>
-    public string? RejectedSettings { get; init; }
-    /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
-    public SenderAddress? Sender { get; init; }
-}
 
 /// <summary>
 /// A lease that all who fence must know is not known to all of them: what depends on it is not proposed, and the lease stays as it was proven.

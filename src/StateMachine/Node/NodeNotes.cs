@@ -28,8 +28,8 @@ internal static class NodeNotes
     }
 
     private static MemberProblem? FailedNames(NodeView view) =>
-        view.Server is PrimaryServer && view.Sync.IsFailing(view.NowMs)
-            ? new(ProblemCodes.SynchronousNames, $"commits may be blocked, because the synchronous standbys cannot be changed: {view.Sync.Unapplied}")
+        view.Server is PrimaryServer && view.Memory.Sync.IsFailing(view.NowMs)
+            ? new(ProblemCodes.SynchronousNames, $"commits may be blocked, because the synchronous standbys cannot be changed: {view.Memory.Sync.Unapplied}")
             : null;
 
     private static MemberProblem? LongStart(NodeView view) =>

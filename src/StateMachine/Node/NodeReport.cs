@@ -22,16 +22,17 @@ internal static class NodeReport
     /// <param name="known">What the node remembers.</param>
     /// <param name="isReverted">Whether the data has less WAL than it had.</param>
     /// <param name="probe">The latest probe of the leader's PostgreSQL.</param>
-    public static MemberReport Of(NodeView world, ServerView server, NodeState known, bool isReverted, PortProbe probe)
+    public static MemberReport Of(NodeObservation world, ServerView server, NodeMemory known, bool isReverted, PortProbe probe)
     {
         var data = world.Data as PresentData;
-        MemberReport place = world.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
+        MemberReport place = world.Postgres.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
             ? told
             : world.Report;
         ProblemList urgent = Urgent(world, server, known);
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
-            [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Stream?.Problem(world), Watchdog(world), known.Wait?.Problem(world)]);
+            [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
+                Watchdog(world), known.Wait?.Problem(world)]);
         return world.Report with
         {
             Host = place.Host,
@@ -41,14 +42,14 @@ internal static class NodeReport
             State = StateOf(world, server, known),
             Role = RoleIn(world.State, world.Self, RoleOf(server, world.Data)),
             // What never gets over a bad record receives, too, and declines elections.
-            ReplicationState = known.Replay.Reason is null ? ReplicationOf(world, server) : "",
+            ReplicationState = known.Replication.Replay.Reason is null ? ReplicationOf(world, server) : "",
             Note = urgent.IsEmpty ? Both(lasting.FirstMessage, slots.Message) : urgent.FirstMessage,
             Problems = ProblemList.Of([.. urgent.Items, .. lasting.Items, slots]),
             DiskTrouble = known.Disks.Reason,
             // A node without either declines elections: whoever hands leadership over must know that before the primary stops.
             WatchdogFailed = world.Report.WatchdogFailed || FencingDecisions.WhyUnguarded(world) is not null,
             TagsJson = TagsOf(world, known),
-            Origin = known.Origin,
+            Origin = known.Actions.Origin,
             Flushed = RevertRules.Flushed(world, server),
             IsReverted = isReverted,
             CannotReachLeader = StallRules.CannotReachLeader(world, probe),
@@ -57,7 +58,7 @@ internal static class NodeReport
         };
     }
 
-    private static ProblemList Urgent(NodeView world, ServerView server, NodeState known) => ProblemList.Of(
+    private static ProblemList Urgent(NodeObservation world, ServerView server, NodeMemory known) => ProblemList.Of(
     [
         .. known.Problems.Items,
         known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,
@@ -65,20 +66,20 @@ internal static class NodeReport
         FencingDecisions.WhyUnguarded(world) is { } unguarded ? new(ProblemCodes.NoGuard, unguarded) : null,
     ]);
 
-    private static MemberProblem? Watchdog(NodeView world) =>
-        world.WatchdogProblem is { } problem ? new(ProblemCodes.Watchdog, $"this member cannot be promoted until its watchdog works: {problem}") : null;
+    private static MemberProblem? Watchdog(NodeObservation world) =>
+        world.Fencing.WatchdogProblem is { } problem ? new(ProblemCodes.Watchdog, $"this member cannot be promoted until its watchdog works: {problem}") : null;
 
     /// <summary>What the driver tells may last for days, and must not hide a disk that runs full.</summary>
     private static string Both(string told, string slots) => told.Length == 0 ? slots : slots.Length == 0 ? told : $"{told}; {slots}";
 
-    private static string TagsOf(NodeView world, NodeState known)
+    private static string TagsOf(NodeObservation world, NodeMemory known)
     {
         string tags = known.Sync.LeavingSinceMs is null ? world.Report.TagsJson : MemberTags.WithoutSync(world.Report.TagsJson);
-        return FeedSlots.AreUnready(world, known.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
+        return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }
 
     /// <summary>What waits for a restart receives, and is neither a candidate nor a source.</summary>
-    private static string ReplicationOf(NodeView world, ServerView server) => server switch
+    private static string ReplicationOf(NodeObservation world, ServerView server) => server switch
     {
         not StandbyServer { LowLimits: "" } => "",
         StandbyServer { IsStreaming: true } when IsOfKnownOrigin(world, server) => "streaming",
@@ -87,19 +88,19 @@ internal static class NodeReport
         _ => world.Traits.RestoresFromArchive ? WalSources.InArchiveRecovery : "",
     };
 
-    private static bool IsOfKnownOrigin(NodeView world, ServerView server) =>
-        world.State.IsStandbyCluster || WalOrigin.IsOfKnownOrigin(world.State, world.FollowMark, world.Data, server);
+    private static bool IsOfKnownOrigin(NodeObservation world, ServerView server) =>
+        world.State.IsStandbyCluster || WalOrigin.IsOfKnownOrigin(world.State, world.Directory.FollowMark, world.Data, server);
 
-    private static PostgresState StateOf(NodeView world, ServerView server, NodeState known)
+    private static PostgresState StateOf(NodeObservation world, ServerView server, NodeMemory known)
     {
-        switch (world.RunningAction)
+        switch (world.Action.Running)
         {
-            case ActionKind.Initialize when world is { Traits.HasCustomBootstrap: true, StartsNewCluster: true }: return PostgresState.BootstrapStarting;
+            case ActionKind.Initialize when world is { Traits.HasCustomBootstrap: true, Action.StartsNewCluster: true }: return PostgresState.BootstrapStarting;
             case ActionKind.Initialize: return Initializing(world);
             case ActionKind.Clone or ActionKind.RemoveData: return PostgresState.CreatingReplica;
-            case ActionKind.Restart or ActionKind.CopySlots when world.Interrupts: return PostgresState.Restarting;
+            case ActionKind.Restart or ActionKind.CopySlots when world.Action.Interrupts: return PostgresState.Restarting;
             case ActionKind.StartPrimary or ActionKind.StartStandby: return PostgresState.Starting;
-            case ActionKind.Stop when world.Interrupts && server is not ServerStopped: return PostgresState.Stopping;
+            case ActionKind.Stop when world.Action.Interrupts && server is not ServerStopped: return PostgresState.Stopping;
         }
         return server switch
         {
@@ -111,24 +112,25 @@ internal static class NodeReport
         };
     }
 
-    private static PostgresState Initializing(NodeView world) => world.Traits.HasCustomBootstrap ? PostgresState.CustomBootstrap : PostgresState.Initializing;
+    private static PostgresState Initializing(NodeObservation world) =>
+        world.Traits.HasCustomBootstrap ? PostgresState.CustomBootstrap : PostgresState.Initializing;
 
-    private static PostgresState StoppedState(NodeView world, NodeState known)
+    private static PostgresState StoppedState(NodeObservation world, NodeMemory known)
     {
         PostgresState failed = world.Traits.HasCustomBootstrap ? PostgresState.CustomBootstrapFailed : PostgresState.InitdbFailed;
         return world.Data switch
         {
             PresentData { ShutDownCleanly: true } => PostgresState.Stopped,
-            PresentData when known.LastAction is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
+            PresentData when known.Actions.Last is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
             // In pause people start and stop it as they like, and by which signal is their business.
             PresentData when world.State.Settings.Pause => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.
-            PresentData when known.LastAction is { Succeeded: true, Kind: ActionKind.Clone or ActionKind.Rewind } => PostgresState.Stopped,
+            PresentData when known.Actions.Last is { Succeeded: true, Kind: ActionKind.Clone or ActionKind.Rewind } => PostgresState.Stopped,
             PresentData => PostgresState.Crashed,
             // The look is from the time when it was under way.
-            UnfinishedData { Work: UnfinishedWork.Initialization } when world.IsOutdated => Initializing(world),
+            UnfinishedData { Work: UnfinishedWork.Initialization } when world.Action.IsOutdated => Initializing(world),
             UnfinishedData { Work: UnfinishedWork.Initialization } => failed,
-            NoData when world.State.SystemIdentifier == 0 && known.Attempts.Failed.ContainsKey(ActionKind.Initialize) => failed,
+            NoData when world.State.SystemIdentifier == 0 && known.Actions.Attempts.Failed.ContainsKey(ActionKind.Initialize) => failed,
             UnfinishedData => PostgresState.CreatingReplica,
             _ => PostgresState.Uninitialized,
         };

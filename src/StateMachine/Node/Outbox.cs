@@ -6,10 +6,10 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Node;
 
 /// <summary>Collects the proposals of one turn, each once, and what the node remembers of them.</summary>
-internal sealed class Outbox(ulong proposer, NodeState state, IReadOnlySet<Command> underWay)
+internal sealed class Outbox(ulong proposer, NodeMemory state, IReadOnlySet<Command> underWay)
 {
     /// <summary>What the node remembers from now on.</summary>
-    public NodeState State { get; set; } = state;
+    public NodeMemory State { get; set; } = state;
 
     public ImmutableArray<Proposal> Proposals { get; private set; } = [];
 
@@ -22,7 +22,7 @@ internal sealed class Outbox(ulong proposer, NodeState state, IReadOnlySet<Comma
         foreach (Proposal other in Proposals)
             if (other.Command == command) return false;
         var id = new CommandId(proposer, State.Sequence + 1);
-        State = State with { Sequence = id.Sequence, Lease = hold is null ? State.Lease : hold(State.Lease, id) };
+        State = State with { Sequence = id.Sequence, Lease = State.Lease with { Keeper = hold is null ? State.Lease.Keeper : hold(State.Lease.Keeper, id) } };
         Proposals = Proposals.Add(new(id, command, hold is not null));
         return true;
     }

@@ -14,21 +14,21 @@ internal static class UpstreamCheck
     private const long PatienceMs = 2_000;
 
     /// <summary>What is known of the upstream after an observation; null when only PostgreSQL knows.</summary>
-    public static KnownUpstream? Confirm(KnownUpstream? known, Observed seen)
+    public static KnownUpstream? Confirm(KnownUpstream? known, NodeObservation seen)
     {
         if (known is null) return null;
-        if (known.IsBeingSet || seen.World.IsBusy || seen.World.Server is not StandbyServer || !Differs(known, seen))
+        if (known.IsBeingSet || seen.IsBusy || seen.Server is not StandbyServer || !Differs(known, seen))
             return known.DiffersSinceMs is null ? known : known with { DiffersSinceMs = null };
-        if (known.DiffersSinceMs is not { } sinceMs) return known with { DiffersSinceMs = seen.LookedMs };
-        return seen.LookedMs - sinceMs >= PatienceMs ? null : known;
+        if (known.DiffersSinceMs is not { } sinceMs) return known with { DiffersSinceMs = seen.Postgres.LookedMs };
+        return seen.Postgres.LookedMs - sinceMs >= PatienceMs ? null : known;
     }
 
     /// <summary>A remote primary is not a member and can have several addresses, so it is not compared.</summary>
-    private static bool Differs(KnownUpstream known, Observed seen)
+    private static bool Differs(KnownUpstream known, NodeObservation seen)
     {
-        if (seen.World.Server is StandbyServer { Upstream: { } named }) return named != known.Name && known.Name != RemotePrimary.WithoutSlot;
-        if (known.Name is not { } name) return seen.Sender is not null;
-        return seen.World.State.Members.GetValueOrDefault(name) is { Report: { Host.Length: > 0 } report }
-            && seen.Sender != new SenderAddress(report.Host, report.Port);
+        if (seen.Server is StandbyServer { Upstream: { } named }) return named != known.Name && known.Name != RemotePrimary.WithoutSlot;
+        if (known.Name is not { } name) return seen.Postgres.Sender is not null;
+        return seen.State.Members.GetValueOrDefault(name) is { Report: { Host.Length: > 0 } report }
+            && seen.Postgres.Sender != new SenderAddress(report.Host, report.Port);
     }
 }

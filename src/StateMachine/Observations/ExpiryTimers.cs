@@ -24,13 +24,13 @@ public sealed record ExpiryTimers
     private ImmutableSortedDictionary<NodeName, long> SetAside { get; init; } = ImmutableSortedDictionary<NodeName, long>.Empty;
 
     /// <summary>When the lease was acquired or last renewed, milliseconds of this node's clock.</summary>
-    public long LeaseAtMs { get; private init; }
+    public long LeaseAtMs { get; init; }
     /// <summary>When the lease that may still run elsewhere (<see cref="LeaderLease.Former"/>) was renewed last, or later.</summary>
-    public long FormerLeaseAtMs { get; private init; }
+    public long FormerLeaseAtMs { get; init; }
     /// <summary>When the claim was made or last renewed.</summary>
     public long ClaimAtMs { get; private init; }
     /// <summary>When the vacancy opened.</summary>
-    public long VacancyAtMs { get; private init; }
+    public long VacancyAtMs { get; init; }
     /// <summary>When the last close of it was fruitless; the opening when none was.</summary>
     public long FruitlessAtMs { get; private init; }
 

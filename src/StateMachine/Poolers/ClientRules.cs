@@ -29,30 +29,30 @@ public static class ClientRules
     public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
 
     /// <summary>Whether the time is over for which clients wait at most.</summary>
-    public static bool IsOverdue(NodeView view) => view.NowMs - view.ClientWatch.HeldAtMs >= view.Traits.ResumeTimeoutMs;
+    public static bool IsOverdue(NodeView view) => view.NowMs - view.Memory.Clients.HeldAtMs >= view.Traits.ResumeTimeoutMs;
 
     /// <summary>When <see cref="Due(NodeView)"/> may have another answer although nothing happens, CLOCK_BOOTTIME milliseconds; null when it will not.</summary>
     public static long? NextMs(NodeView view) => view.State.HeldClients is null
-        ? (view.ClientWatch.WentOnAtMs is { } wentOn && wentOn + ForgetMs > view.NowMs ? wentOn + ForgetMs : null)
+        ? (view.Memory.Clients.WentOnAtMs is { } wentOn && wentOn + ForgetMs > view.NowMs ? wentOn + ForgetMs : null)
         : view.Traits.Poolers.IsEmpty || IsOverdue(view)
         ? null
-        : view.ClientWatch.OverAtMs is { } over && over + OthersWaitMs > view.NowMs
+        : view.Memory.Clients.OverAtMs is { } over && over + OthersWaitMs > view.NowMs
             ? over + OthersWaitMs
-            : view.ClientWatch.HeldAtMs + view.Traits.ResumeTimeoutMs;
+            : view.Memory.Clients.HeldAtMs + view.Traits.ResumeTimeoutMs;
 
     internal static ImmutableArray<string> Due(NodeView view, ClientHold hold) =>
-        [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Poolers.HasResumed(hold, pooler))];
+        [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Observed.Poolers.HasResumed(hold, pooler))];
 
     internal static IEnumerable<ReportResumed> News(NodeView view, ClientHold hold) =>
-        hold.Poolers.Where(pooler => view.Poolers.HasResumed(hold, pooler)).Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
+        hold.Poolers.Where(pooler => view.Observed.Poolers.HasResumed(hold, pooler)).Select(pooler => new ReportResumed(view.Self, hold.Index, pooler));
 
     private static bool MayGoOn(NodeView view)
     {
         if (IsOverdue(view)) return true;
-        if (!view.StateIsCurrent || view.ClientWatch.OverAtMs is not { } over) return false;
+        if (!view.StateIsCurrent || view.Memory.Clients.OverAtMs is not { } over) return false;
         return view.NowMs - over >= OthersWaitMs
             || (view.State.Leader == view.Self && view.Server is PrimaryServer
-                && !(view.Interrupts && view.RunningAction is ActionKind.Stop or ActionKind.Restart));
+                && !(view.Observed.Action.Interrupts && view.Observed.Action.Running is ActionKind.Stop or ActionKind.Restart));
     }
 
     /// <summary>

@@ -29,7 +29,7 @@ internal static class PoolerDecisions
         if (hold is not null && !isOurs && !ClientRules.IsOverdue(view))
             return Decision.Wait(NodeRule.SwitchoverClientsReturn,
                 $"waiting for the poolers {string.Join(", ", hold.Poolers)} to resume after the previous switchover");
-        PoolerWork work = view.Poolers;
+        PoolerWork work = view.Observed.Poolers;
         if (work.PreparedFor != requestIndex)
             return Decision.Do(NodeRule.SwitchoverPrepare,
                 $"{purpose}: running a checkpoint and checking the poolers; clients are still served",
@@ -55,7 +55,7 @@ internal static class PoolerDecisions
     /// reached again, and only the log remembers it.
     /// </summary>
     private static ImmutableArray<string> Held(NodeView view, ClientHold? last) =>
-        [.. view.Poolers.Ready.Union(last?.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler)) ?? []).Take(ClientLifecycle.Capacity)];
+        [.. view.Observed.Poolers.Ready.Union(last?.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler)) ?? []).Take(ClientLifecycle.Capacity)];
 
     /// <summary>A failover is wanted whatever clients do, those of a PostgreSQL that hangs come to no end, and nobody writes to a standby cluster.</summary>
     internal static bool HoldsClients(NodeView view, HandoverRequest request) =>
@@ -72,7 +72,7 @@ internal static class PoolerDecisions
         if (view.State.Leader == view.Self || view.Server is not ServerStopped) return null;
         if (view.State.HeldClients is { } hold
             ? hold.Node != view.Self || ClientRules.IsOverdue(view) || HaveAskedGoneOn(view, hold)
-            : view.ClientWatch is not { WentOnAtMs: { } wentOn, Former: { } former } || former != view.Self
+            : view.Memory.Clients is not { WentOnAtMs: { } wentOn, Former: { } former } || former != view.Self
                 || view.State.Settings.SynchronousModeStrict || view.NowMs - wentOn >= ClientRules.ForgetMs)
             return null;
         if (view.State.Vacancy is { } vacancy && (vacancy.Candidate is null || ClientRules.IsAsked(view))) return null;
@@ -81,6 +81,6 @@ internal static class PoolerDecisions
 
     /// <summary>Whether only poolers are left that were cut off before the stop. They may be so for days, and must keep no standby down.</summary>
     private static bool HaveAskedGoneOn(NodeView view, ClientHold hold) =>
-        view.Poolers.PausedFor == hold.Index && !hold.Poolers.Any(pooler => view.Poolers.Ready.Contains(pooler))
-        && view.ClientWatch.OverAtMs is { } over && view.NowMs - over >= ClientRules.OthersWaitMs;
+        view.Observed.Poolers.PausedFor == hold.Index && !hold.Poolers.Any(pooler => view.Observed.Poolers.Ready.Contains(pooler))
+        && view.Memory.Clients.OverAtMs is { } over && view.NowMs - over >= ClientRules.OthersWaitMs;
 }

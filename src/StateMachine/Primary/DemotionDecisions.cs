@@ -30,7 +30,7 @@ internal static class DemotionDecisions
                     $"PostgreSQL has stopped with its shutdown checkpoint at {data.ControlLsn}; the cluster follows the remote primary from now on",
                     new Propose(new FollowRemote(led.Lease.Epoch, view.Self, wanted.RequestIndex, data.Timeline, LeaseDecisions.ShutdownLsn(view))));
             }
-            string why = RetryRules.FailedHere(view, ActionKind.Stop) ? view.LastAction!.Reason : "the primary did not stop cleanly";
+            string why = RetryRules.FailedHere(view, ActionKind.Stop) ? view.Memory.Actions.Last!.Reason : "the primary did not stop cleanly";
             return data.IsStandby || RetryRules.FailedHere(view, ActionKind.StartPrimary) ? null
                 : Decision.Do(NodeRule.DemotionRestart,
                     $"{why}; starting the primary again, because the demotion requires a clean shutdown with all WAL archived",
@@ -40,9 +40,9 @@ internal static class DemotionDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop))
             return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
-        return view.ArchiveWaiting > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
+        return view.Observed.Postgres.ArchiveWaiting > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
             ? Decision.Wait(NodeRule.DemotionArchive,
-                $"the demotion is waiting for archive_command to archive {view.ArchiveWaiting} WAL files; until then the primary "
+                $"the demotion is waiting for archive_command to archive {view.Observed.Postgres.ArchiveWaiting} WAL files; until then the primary "
                     + "still accepts writes")
             : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
                 new RunAction(new StopAction(true) { IsDemotion = true }));

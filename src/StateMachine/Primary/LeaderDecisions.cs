@@ -60,7 +60,7 @@ internal static class LeaderDecisions
                 return SwitchoverDecisions.SwitchAway(view, led) ?? CommonDecisions.AtRest(view.Self, view.Self);
             // Only the agent's own query hangs, and clients may be served. A server that answers no new connection is a stall.
             case ServerUnresponsive when HungServer.IsHung(view)
-                || view is { Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
+                || view is { Memory.Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
                 return SwitchoverDecisions.SwitchAway(view, led)
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
                         HungServer.Hung(view, "this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over"));
@@ -94,14 +94,14 @@ internal static class LeaderDecisions
         if (handover && SwitchoverDecisions.AwaitLastReport(view, led, request!) is { } report) return report;
         if (RetryRules.FailedHere(view, ActionKind.StartPrimary) || RetryRules.FailedHere(view, ActionKind.Promote)
             || RetryRules.FailedHere(view, ActionKind.Restart))
-            return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.LastAction!.Reason}");
-        if (view.LastAction is { Kind: ActionKind.Stop, Succeeded: false } && request is not null && request.IsDue(view.UnixNowMs))
+            return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.Memory.Actions.Last!.Reason}");
+        if (view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: false } && request is not null && request.IsDue(view.UnixNowMs))
         {
             return Decision.Do(NodeRule.SwitchoverStopFailed, "the primary did not stop cleanly; cancelling the leader change and starting the primary again",
-                new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.LastAction.Reason}")),
+                new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.Memory.Actions.Last.Reason}")),
                 new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
         }
-        bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop, Succeeded: true } stop && stop.Context == ActionContexts.ContextOf(view.State);
+        bool stoppedHere = view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop && stop.Context == ActionContexts.ContextOf(view.State);
         if (view.State.Settings.Pause && !stoppedHere) return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped unexpectedly and primary_start_timeout is 0, so another member takes over");
@@ -116,9 +116,9 @@ internal static class LeaderDecisions
     /// (<c>pg_ctl_timeout</c>), which is over when no action runs any more.
     /// </summary>
     internal static bool IsOverdue(NodeView view, long sinceMs) =>
-        !view.State.Settings.Pause && view.NowMs - sinceMs > (view.StartTimeoutMs ?? view.State.Settings.PrimaryStartTimeoutMs);
+        !view.State.Settings.Pause && view.NowMs - sinceMs > (view.Memory.Actions.StartTimeoutMs ?? view.State.Settings.PrimaryStartTimeoutMs);
 
-    internal static string NotStarted(NodeView view) => $"PostgreSQL did not start within {view.StartTimeoutMs ?? view.State.Settings.PrimaryStartTimeoutMs} ms";
+    internal static string NotStarted(NodeView view) => $"PostgreSQL did not start within {view.Memory.Actions.StartTimeoutMs ?? view.State.Settings.PrimaryStartTimeoutMs} ms";
 
     internal static Decision GiveUpStart(NodeView view, string reason)
     {

@@ -31,7 +31,7 @@ internal static class PromotionDecisions
             case ServerStopped
                 when RetryRules.FailedHere(view, ActionKind.StartPrimary) || RetryRules.FailedHere(view, ActionKind.StartStandby)
                     || RetryRules.FailedHere(view, ActionKind.Promote):
-                return LeaseDecisions.Release(view, lease, VacancyReason.PromotionFailed, view.LastAction!.Reason);
+                return LeaseDecisions.Release(view, lease, VacancyReason.PromotionFailed, view.Memory.Actions.Last!.Reason);
             case ServerStopped when (RetryRules.FailedUnder(view, ActionKind.Promote) ?? RetryRules.FailedUnder(view, ActionKind.StartStandby)) is { } repeated:
                 return LeaseDecisions.Release(view, lease, VacancyReason.PromotionFailed, repeated.Reason);
             case ServerStopped when created:
@@ -78,13 +78,14 @@ internal static class PromotionDecisions
     }
 
     /// <summary>Whether the vacancy began more than a ttl ago, and its winner could not set the synchronous standby names.</summary>
-    private static bool IsWinnerOverdue(NodeView view) => view.Sync.Failure.Length > 0 && view.NowMs - view.VacancyAtMs > view.State.Settings.TtlMs;
+    private static bool IsWinnerOverdue(NodeView view) =>
+        view.Memory.Sync.Failure.Length > 0 && view.NowMs - view.Observed.Raft.Timers.VacancyAtMs > view.State.Settings.TtlMs;
 
     private static bool IsPromotedHere(NodeView view) =>
-        view.LastAction is { Kind: ActionKind.Promote } last && last.Context == ActionContexts.ContextOf(view.State);
+        view.Memory.Actions.Last is { Kind: ActionKind.Promote } last && last.Context == ActionContexts.ContextOf(view.State);
 
     private static Decision GiveUpNames(NodeView view, Decision retry) => SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)
-        ? LeaderDecisions.GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Sync.Failure}")
+        ? LeaderDecisions.GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Memory.Sync.Failure}")
         : retry with { Rule = NodeRule.LeaderStartOverdue };
 
     internal static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
@@ -134,7 +135,7 @@ internal static class PromotionDecisions
     /// </summary>
     private static Decision GiveUpPromotion(NodeView view)
     {
-        string reason = $"the promotion failed: {view.LastAction!.Reason}";
+        string reason = $"the promotion failed: {view.Memory.Actions.Last!.Reason}";
         return Decision.Do(NodeRule.LeaderPromotionFailed, $"{reason}; killing PostgreSQL so that another member can take over",
             new Fence { GivesUpStart = reason });
     }
@@ -144,7 +145,9 @@ internal static class PromotionDecisions
     {
         if (!standby.AppliesLate && CatchUpRules.IsNear(view, standby)) return null;
         // Nothing else points a standby anywhere between its election and its promotion.
-        ActionResult? ended = view.LastAction is { Kind: ActionKind.Follow } last && last.Context == ActionContexts.ContextOf(view.State) ? last : null;
+        ActionResult? ended = view.Memory.Actions.Last is { Kind: ActionKind.Follow } last && last.Context == ActionContexts.ContextOf(view.State)
+            ? last
+            : null;
         if (ended is null && standby.AppliesLate)
         {
             return Decision.Do(NodeRule.LeaderEndDelay, "turning off recovery_min_apply_delay to replay the delayed WAL before the promotion",
@@ -154,7 +157,7 @@ internal static class PromotionDecisions
         // promotion takes too long, which is sooner.
         if (ended is null ? SwitchoverRules.IsFailoverPossible(view.State, view.Self, default) : !ended.Succeeded) return null;
         bool hasLittle = standby.EndOfWal.IsValid && Lsn.Lag(standby.ReplayLsn, standby.EndOfWal) <= CatchUpRules.LittleWalBytes;
-        return hasLittle || standby.Refused is not null || view.NowMs - Math.Max(view.ReplayedAtMs, ended?.EndedMs ?? 0) > StandstillMs
+        return hasLittle || standby.Refused is not null || view.NowMs - Math.Max(view.Memory.Replication.Replayed.AtMs, ended?.EndedMs ?? 0) > StandstillMs
             ? null
             : Decision.Wait(NodeRule.LeaderApplyFirst, "this member won the leader election and will be promoted when it has replayed most of its remaining WAL");
     }

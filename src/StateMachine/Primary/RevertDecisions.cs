@@ -35,7 +35,8 @@ internal static class RevertDecisions
         // one before it streams: once it has passed its mark, nothing shows that it lacks the commits after its last report.
         bool isKnownIncarnation = view.State.Members.GetValueOrDefault(view.Self)?.HighWater?.Incarnation == data.Incarnation
             || view.State.Sync.Covers(view.Self, data.Incarnation);
-        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.ShutdownRequested || view.Request == NodeRequest.Reinitialize) return null;
+        if (!isKnownIncarnation || RevertRules.IsOverwritten(view) || view.Observed.Agent.ShutdownRequested || view.Request.Kind == NodeRequest.Reinitialize)
+            return null;
         return RetryRules.TooSoon(view, ActionKind.RenewIncarnation)
             ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording the revert in the data directory failed: {RetryRules.WhyLater(view, ActionKind.RenewIncarnation)}")
             : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; the member's earlier WAL positions no longer count in leader elections",

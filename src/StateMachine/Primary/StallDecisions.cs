@@ -14,16 +14,16 @@ namespace Patroni.Raft.StateMachine.Primary;
 internal static class StallDecisions
 {
     /// <summary>A process that hangs in the kernel can survive the fence. The lease then has to expire.</summary>
-    internal static bool IsFencedForStall(NodeView view) => view.Stall.Cause != StallCause.CrashLoop && StallRules.FailsOver(view);
+    internal static bool IsFencedForStall(NodeView view) => view.Memory.Stall.Cause != StallCause.CrashLoop && StallRules.FailsOver(view);
 
     internal static Decision? WhenStalled(NodeView view)
     {
         if (view.State.Leadership is not Led led || !StallRules.IsEstablished(view)) return null;
         string reason = StallRules.Describe(view);
         // The data and the host are sound, so the shutdown is completed and PostgreSQL is restarted in place.
-        if (view.Stall.Cause == StallCause.ShuttingDown && !StallRules.FailsOver(view))
+        if (view.Memory.Stall.Cause == StallCause.ShuttingDown && !StallRules.FailsOver(view))
         {
-            return view.Server is ServerStopped || StallLimits.WhyNothingIsDone(view) is not null
+            return view.Server is ServerStopped || StallLimits.WhyNothingIsDone(view.Observed) is not null
                 ? null
                 : Decision.Do(NodeRule.StallShutdown, $"{reason}; terminating the remaining sessions and restarting PostgreSQL", new RequestFastShutdown());
         }
@@ -32,7 +32,7 @@ internal static class StallDecisions
         if (!StallRules.FailsOver(view)) return null;
         if (view.Server is ServerStopped) return LeaseDecisions.Release(view, led.Lease, VacancyReason.Stalled, reason);
         // A clean stop sends the last WAL to the standbys, but it would hang with any other cause.
-        return view is { Stall.Cause: StallCause.CrashLoop, Server: PrimaryServer }
+        return view is { Memory.Stall.Cause: StallCause.CrashLoop, Server: PrimaryServer }
             ? Decision.Do(NodeRule.StallStop, $"{reason}; stopping PostgreSQL so that a standby can take over", new RunAction(new StopAction(false)))
             : Decision.Do(NodeRule.StallFence, $"{reason}; killing PostgreSQL so that a standby can take over", new Fence());
     }
@@ -45,7 +45,7 @@ internal static class StallDecisions
     internal static Decision? FailOverFromStart(NodeView view) =>
         view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
         && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
-            ? view.RunningAction is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
+            ? view.Observed.Action.Running is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
             : null;
 
     /// <summary>
@@ -57,7 +57,7 @@ internal static class StallDecisions
         if (request.Kind != HandoverKind.Failover
             || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
         MemberReport report = view.State.Members[candidate].Report;
-        string? why = view.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
+        string? why = view.Memory.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
             : view.Server is ServerUnresponsive ? HungServer.HungReason
             : view.Server is ServerStarting ? "PostgreSQL does not accept connections"
             : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"

@@ -34,8 +34,8 @@ internal static class SwitchoverDecisions
     }
 
     // The segment that is just complete always waits for a moment.
-    private static string ArchiveBacklog(NodeView view) => view.ArchiveWaiting > 1
-        ? $"; {view.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives any remaining files before it rejoins as a replica"
+    private static string ArchiveBacklog(NodeView view) => view.Observed.Postgres.ArchiveWaiting > 1
+        ? $"; {view.Observed.Postgres.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives any remaining files before it rejoins as a replica"
         : "";
 
     internal static Decision? SwitchAway(NodeView view, Led led)
@@ -61,28 +61,28 @@ internal static class SwitchoverDecisions
                 ?? Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
     }
 
-    /// <summary>The next value of <see cref="NodeView.CandidateLag"/>.</summary>
-    internal static (long RequestIndex, long SinceMs)? ObserveCandidateLag((long RequestIndex, long SinceMs)? before, NodeView world) =>
+    /// <summary>The next value of <see cref="NodeMemory.CandidateLag"/>.</summary>
+    internal static (long RequestIndex, long SinceMs)? ObserveCandidateLag((long RequestIndex, long SinceMs)? before, NodeObservation world) =>
         world.State is { Leadership: Led led, Handover: { } request } && led.Lease.Holder == world.Self && request.IsDue(world.UnixNowMs)
         && LaggingCandidate(world, led, request, primaryRuns: true) is not null
             ? before?.RequestIndex == request.RequestIndex ? before : (request.RequestIndex, world.NowMs)
             : null;
 
-    private static NodeName? LaggingCandidate(NodeView view, Led led, HandoverRequest request, bool primaryRuns) =>
-        SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, primaryRuns).Candidate is null
-            ? SwitchoverRules.Choose(SwitchoverRules.WithoutLag(view.State), view.Self, request, led.Promotion.Timeline, primaryRuns).Candidate
+    private static NodeName? LaggingCandidate(NodeObservation world, Led led, HandoverRequest request, bool primaryRuns) =>
+        SwitchoverRules.Choose(world.State, world.Self, request, led.Promotion.Timeline, primaryRuns).Candidate is null
+            ? SwitchoverRules.Choose(SwitchoverRules.WithoutLag(world.State), world.Self, request, led.Promotion.Timeline, primaryRuns).Candidate
             : null;
 
     private static Decision? AwaitCandidate(NodeView view, Led led, HandoverRequest request) =>
-        view.NowMs - (view.CandidateLag?.SinceMs ?? view.NowMs) < SwitchoverRules.CandidateWaitMs
-        && LaggingCandidate(view, led, request, primaryRuns: true) is { } candidate
+        view.NowMs - (view.Memory.CandidateLag?.SinceMs ?? view.NowMs) < SwitchoverRules.CandidateWaitMs
+        && LaggingCandidate(view.Observed, led, request, primaryRuns: true) is { } candidate
             ? Decision.Wait(NodeRule.SwitchoverCatchUp,
                 $"waiting up to {SwitchoverRules.CandidateWaitMs / 1000} s for {candidate} to catch up before the switchover")
             : null;
 
     internal static Decision? AwaitLastReport(NodeView view, Led led, HandoverRequest request) =>
-        view.LastAction is { Kind: ActionKind.Stop, Succeeded: true } stop && view.NowMs - stop.EndedMs < LastReportMs
-        && LaggingCandidate(view, led, request, primaryRuns: false) is { } candidate
+        view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop && view.NowMs - stop.EndedMs < LastReportMs
+        && LaggingCandidate(view.Observed, led, request, primaryRuns: false) is { } candidate
             ? Decision.Wait(NodeRule.SwitchoverCatchUp, $"PostgreSQL is stopped; waiting for {candidate} to report the last WAL")
             : null;
 }

@@ -34,10 +34,10 @@ internal static class FeedDecisions
 
     private static bool IsTurnOfAnother(NodeView view, NodeName leader)
     {
-        return view.Copies.LackingSinceMs is { } since && view.NowMs - since < CopyTurnMs * view.State.Members.Values.Count(IsBefore);
+        return view.Memory.Slots.Copies.LackingSinceMs is { } since && view.NowMs - since < CopyTurnMs * view.State.Members.Values.Count(IsBefore);
 
         bool IsBefore(Member member) => member.Presence == MemberPresence.Alive && member.Name != leader
             && string.CompareOrdinal(member.Name.Value, view.Self.Value) < 0 && MemberTags.Of(member.Report) is { FailoverPriority: > 0 } tags
-            && (!FeedCopies.ServerCopies(view) || tags.ReplicateFrom is not null);
+            && (!FeedCopies.ServerCopies(view.Observed) || tags.ReplicateFrom is not null);
     }
 }

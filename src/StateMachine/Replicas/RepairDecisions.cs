@@ -34,7 +34,7 @@ internal static class RepairDecisions
             return Decision.Do(replaces ? NodeRule.RejoinClone : NodeRule.RejoinStop,
                 $"{reason}; stopping PostgreSQL for {(replaces ? "a re-clone" : "pg_rewind")}", new RunAction(new StopAction(false)));
         }
-        if (replaces && canRewind && RetryRules.FailedHere(view, ActionKind.Rewind)) reason = RewindFailure(view.LastAction!.Reason);
+        if (replaces && canRewind && RetryRules.FailedHere(view, ActionKind.Rewind)) reason = RewindFailure(view.Memory.Actions.Last!.Reason);
         return verdict switch
         {
             DataVerdict.Granted { Permit: var permit } => rewinds ? Rewind(view, led, permit) : Replace(view, led.Lease.Holder, permit, reason),

@@ -58,7 +58,8 @@ internal static class ReplicaDecisions
             return Decision.Wait(NodeRule.PauseParallelPrimary,
                 $"possible split brain: PostgreSQL runs as a primary on this member, but {lease.Holder} holds the lease. The agent does not intervene while the cluster is paused; stop this PostgreSQL server");
         if (AwaitsHuman(view, lease) is { } human) return human;
-        if ((WalOrigin.WrittenHere(view, led) ?? WalOrigin.UnknownOrigin(view) ?? WalOrigin.ForeignOrigin(view) ?? view.BadRecord) is { } unexplained)
+        if ((WalOrigin.WrittenHere(view, led) ?? WalOrigin.UnknownOrigin(view) ?? WalOrigin.ForeignOrigin(view)
+            ?? view.Memory.Replication.Replay.Reason) is { } unexplained)
             return RepairDecisions.Repair(view, led, DataDefect.Unexplained, unexplained);
         return view.Server switch
         {
@@ -96,7 +97,7 @@ internal static class ReplicaDecisions
     /// login, and what a stopped replica has is read from its files. One connection that broke is no reason for that: who was just adopted follows already.
     /// </summary>
     internal static Decision FollowUnasked(NodeView view, Led led, ServerRefusing refusing) =>
-        view.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
+        view.Observed.Directory.FollowMark?.IsFor(led.Promotion) == true || view.State.Settings.Pause || view.NowMs - refusing.SinceMs < LongRefusalMs
         || RetryRules.TooSoon(view, ActionKind.Stop)
             ? Decision.Wait(NodeRule.FollowRefused, refusing.Reason)
             : Decision.Do(NodeRule.FollowRefusedRestart, $"{refusing.Reason}; restarting PostgreSQL to follow {led.Lease.Holder}", new RunAction(new StopAction(false)));
@@ -112,7 +113,7 @@ internal static class ReplicaDecisions
         if (!isLate && !starting.Recovery.IsIdle && !RecoveryDecisions.RestoreHangs(view)) return null;
         if (isLate && WalOrigin.WhyDiverged(view.State, data) is { } reason) return RepairDecisions.Diverged(view, led, $"{reason}, so recovery cannot reach a consistent state");
         bool stays = view.State.Settings.Pause || RetryRules.TooSoon(view, ActionKind.Stop);
-        if (view.FollowMark?.IsFor(led.Promotion) == true)
+        if (view.Observed.Directory.FollowMark?.IsFor(led.Promotion) == true)
         {
             return starting.Recovery.IsIdle && RecoveryDecisions.IsLongWithoutArchive(view) && !stays
                 ? Decision.Do(NodeRule.FollowResumeArchive, "recovery made no progress without the WAL archive; restarting PostgreSQL with restore_command enabled",
@@ -129,7 +130,7 @@ internal static class ReplicaDecisions
     /// In pause people start what people stopped. What this agent stopped itself, for a switchover or to copy the data anew, it brings back as Patroni
     /// does; an agent that began later does not know, and leaves it to people.
     /// </summary>
-    internal static bool StoppedByAgent(NodeView view) => view.LastAction
+    internal static bool StoppedByAgent(NodeView view) => view.Memory.Actions.Last
         is { Succeeded: true, Kind: ActionKind.Stop or ActionKind.Clone or ActionKind.Rewind }
             or { Succeeded: false, Kind: ActionKind.StartStandby or ActionKind.RemoveData or ActionKind.Clone };
 
@@ -137,7 +138,8 @@ internal static class ReplicaDecisions
     /// In pause people may have moved the data away, or be about to restore them. What this agent removed itself, because it was asked to, it copies anew.
     /// </summary>
     private static bool EmptiedByAgent(NodeView view) =>
-        view.IsCloneAsked || view.LastAction is { Succeeded: true, Kind: ActionKind.RemoveData } or { Succeeded: false, Kind: ActionKind.Clone };
+        view.Request.IsCloneAsked
+            || view.Memory.Actions.Last is { Succeeded: true, Kind: ActionKind.RemoveData } or { Succeeded: false, Kind: ActionKind.Clone };
 
     /// <summary>
     /// The log of a group that was formed anew may lack that another node led since, perhaps this one: nobody's data is judged by it, let alone replaced,
@@ -191,7 +193,7 @@ internal static class ReplicaDecisions
 
     /// <summary>pg_rewind compared the WAL itself with the leader's history, which the log can only guess at: what it left as it is may start.</summary>
     internal static bool FoundNothingToRewind(NodeView view) =>
-        view.LastAction is { Kind: ActionKind.Rewind, Succeeded: true } last && last.Context == ActionContexts.ContextOf(view.State);
+        view.Memory.Actions.Last is { Kind: ActionKind.Rewind, Succeeded: true } last && last.Context == ActionContexts.ContextOf(view.State);
 
     private static Decision KeepFollowing(NodeView view, Led led, StandbyServer standby)
     {
@@ -206,13 +208,13 @@ internal static class ReplicaDecisions
         if ((RecoveryDecisions.RestartForTimeline(view, latest, standby) ?? RaiseLimits(view, standby)) is { } restart) return restart;
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
         string followed = upstream?.Value ?? "the archive";
-        bool marked = view.FollowMark is { } before && before.IsFor(latest);
+        bool marked = view.Observed.Directory.FollowMark is { } before && before.IsFor(latest);
         if (standby.Upstream != upstream || !marked)
         {
             if (RetryRules.TooSoon(view, ActionKind.Follow))
                 return Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {followed}: {RetryRules.AttemptsOf(view, ActionKind.Follow)!.Reason}");
             // What it receives until then may come from a promotion that nobody recorded: nothing more may, before it is looked at and marked anew.
-            if (view.FollowMark is { } former && !marked && (standby.Upstream is not null || standby.IsStreaming))
+            if (view.Observed.Directory.FollowMark is { } former && !marked && (standby.Upstream is not null || standby.IsStreaming))
                 return CommonDecisions.Detach(NodeRule.FollowDetachFirst,
                     $"disconnecting replication to check the local WAL before following {led.Lease.Holder} in epoch {latest.Epoch}; this replica last followed epoch "
                         + $"{former.Epoch}");
@@ -221,7 +223,7 @@ internal static class ReplicaDecisions
             // From the primary to another standby (replicatefrom): nothing that it receives meanwhile is in doubt.
             return marked ? SyncDecisions.LeaveSetFirst(view, repoint)! : repoint;
         }
-        if (WalOrigin.GrowsOld(view.State, view.FollowMark!) && !RetryRules.TooSoon(view, ActionKind.Follow))
+        if (WalOrigin.GrowsOld(view.State, view.Observed.Directory.FollowMark!) && !RetryRules.TooSoon(view, ActionKind.Follow))
             return Decision.Do(NodeRule.FollowMark, $"following {followed}; refreshing the marker file patroni.raft.following", Repoint());
         bool needsArchive = standby.IsStreaming || upstream is null || standby.MissingSegment.Length > 0 || RecoveryDecisions.IsLongWithoutArchive(view);
         if (standby.Recovery.WithoutArchiveSinceMs is not null && needsArchive && !RetryRules.TooSoon(view, ActionKind.Follow))

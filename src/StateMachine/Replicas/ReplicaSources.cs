@@ -20,7 +20,7 @@ public static class ReplicaSources
     /// </summary>
     internal static NodeName CloneSource(NodeView view, NodeName leader)
     {
-        if (view.CloneFromLeader) return leader;
+        if (view.Request.CloneFromLeader) return leader;
         string? site = MemberTags.Of(view.Report).Site;
         bool IsNear(Member member) => site is null || MemberTags.Of(member.Report).Site == site;
         ImmutableArray<Member> sources =
@@ -43,7 +43,8 @@ public static class ReplicaSources
     public static string? CircleOf(NodeView view) => WalSources.CircleOf(view.State, view.Self, view.Traits.ReplicateFrom);
 
     internal static CloneAction Clone(NodeView view, Led led, NodeName source) =>
-        new(source) { Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder, BaseBackupOnly = view.CloneFromLeader };
+        new(source) { Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder,
+            BaseBackupOnly = view.Request.CloneFromLeader };
 
     /// <summary>
     /// A method with <c>keep_data</c> wants what is there, to copy only what differs: the data are not removed before. Null where they are.
@@ -51,7 +52,7 @@ public static class ReplicaSources
     internal static CloneAction? CloneOverData(NodeView view, DataPermit permit) =>
         view is
         {
-            Traits.ClonesOverData: true, CloneFromLeader: false, Server: ServerStopped, State.Leadership: Led led,
+            Traits.ClonesOverData: true, Request.CloneFromLeader: false, Server: ServerStopped, State.Leadership: Led led,
             Data: PresentData or UnfinishedData { Work: UnfinishedWork.Clone }
         }
             ? Clone(view, led, CloneSource(view, led.Lease.Holder)) with { OverData = permit }

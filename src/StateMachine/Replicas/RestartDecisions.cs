@@ -19,7 +19,7 @@ internal static class RestartDecisions
         // Nor from anybody before it is known where what is here came from.
         NodeName? upstream = followsRemote
             ? RemotePrimary.Name
-            : epoch is not null || view.State.Leadership is not Led led || view.FollowMark?.IsFor(led.Promotion) != true
+            : epoch is not null || view.State.Leadership is not Led led || view.Observed.Directory.FollowMark?.IsFor(led.Promotion) != true
             ? null
             : (view.Server as StandbyServer)?.Upstream ?? ReplicaSources.Upstream(view, led.Lease.Holder);
         return Decision.Do(rule, reason, new RunAction(new RestartAction(epoch, upstream) { TimeoutMs = timeoutMs }));

@@ -15,7 +15,7 @@ namespace Patroni.Raft.StateMachine.Slots;
 public static class FeedSlots
 {
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
-    public static bool AreGuarded(NodeView view) => view.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(view);
+    public static bool AreGuarded(NodeObservation world) => world.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(world);
 
     /// <summary>
     /// The logical slots of a primary whose consumers may be sent away when it stops: what they have not confirmed they get from the copies on the next
@@ -43,7 +43,7 @@ public static class FeedSlots
     /// <param name="slot">What PostgreSQL has under its name: without a position while it is being made.</param>
     internal static bool IsAnnounced(NodeView view, PermanentSlot feed, ReplicationSlot? slot) =>
         feed.IsLogical && slot?.Position is null && view.State.Settings.CopiesLogicalSlots && SlotPlan.IsOfCluster(feed, view.State.Settings)
-        && view.Server is PrimaryServer && MayAct(view) && OnPrimary(view, feed, null).Rule == SlotRule.Missing;
+        && view.Server is PrimaryServer && MayAct(view.Observed) && OnPrimary(view.Observed, feed, null).Rule == SlotRule.Missing;
 
     /// <summary>
     /// What a node does about one. A slot is made once: where it is missing after a failover the changes since are gone, and a new one would hide that from its
@@ -55,9 +55,9 @@ public static class FeedSlots
     /// <param name="mayDrop">Whether that may be dropped.</param>
     internal static SlotDuty DutyOf(NodeView view, PermanentSlot feed, ReplicationSlot? slot, bool mayDrop)
     {
-        if (view.Server is StandbyServer standby && FeedCopies.AgentCopies(view)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
+        if (view.Server is StandbyServer standby && FeedCopies.AgentCopies(view.Observed)) return OfCopy(view, feed, slot, standby.ReplayLsn, mayDrop);
         (SlotStep step, SlotRule rule) = view.Server is PrimaryServer primary
-            ? slot is not null && mayDrop && IsGivenUp(view, slot, primary.WriteLsn) ? (SlotStep.Drop, SlotRule.GivenUp) : OnPrimary(view, feed, slot)
+            ? slot is not null && mayDrop && IsGivenUp(view, slot, primary.WriteLsn) ? (SlotStep.Drop, SlotRule.GivenUp) : OnPrimary(view.Observed, feed, slot)
             : OnStandby(slot, mayDrop);
         return new(feed.Name, SlotOwner.Permanent, step, rule) { Feed = feed };
     }
@@ -73,20 +73,21 @@ public static class FeedSlots
     /// any more, or since the cluster follows another. Of those of PostgreSQL's own copying only the primary's is dropped, and the copies follow.
     /// </summary>
     internal static bool WasMade(NodeView view, ReplicationSlot slot) =>
-        !slot.IsPhysical && (slot.IsFailover || !FeedCopies.ServerCopies(view))
+        !slot.IsPhysical && (slot.IsFailover || !FeedCopies.ServerCopies(view.Observed))
         && (view.State.FormerSlots?.Contains(slot.Name) == true
-            || (view.Server is StandbyServer && (!FeedCopies.ServerCopies(view) || view.State.Settings.IsStandbyCluster)
+            || (view.Server is StandbyServer && (!FeedCopies.ServerCopies(view.Observed) || view.State.Settings.IsStandbyCluster)
                 && view.State.Settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == slot.Name)));
 
     /// <summary>
     /// Whether a standby has copies that PostgreSQL moves no more, because it copies from a primary only. They keep WAL until somebody takes them away.
     /// </summary>
-    public static bool HasStaleCopies(NodeView view) =>
-        view.Server is StandbyServer && (!view.Traits.FollowsPrimary || view.State.Settings.IsStandbyCluster) && view.Slots.Any(static slot => slot.IsSynced);
+    public static bool HasStaleCopies(NodeObservation world) =>
+        world.Server is StandbyServer && (!world.Traits.FollowsPrimary || world.State.Settings.IsStandbyCluster)
+            && world.Slots.All.Any(static slot => slot.IsSynced);
 
     /// <summary>The logical slots that the primary has and this standby has no copy of, which its agent is to make.</summary>
     public static ImmutableArray<string> Uncopied(NodeView view) =>
-        !FeedCopies.AgentCopies(view) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
+        !FeedCopies.AgentCopies(view.Observed) || !view.State.Settings.CopiesLogicalSlots || view.State.Lease is not { } lease ? [] : Uncopied(view, lease);
 
     internal static ImmutableArray<string> Uncopied(NodeView view, LeaderLease lease) =>
         [.. SlotPlan.Of(view).Where(duty => duty.Rule == SlotRule.Uncopied && FeedCopies.IsThere(lease, duty.Name)).Select(static duty => duty.Name)];
@@ -95,15 +96,15 @@ public static class FeedSlots
     /// Whether a consumer of a logical slot that a primary has had could not go on here for certain, if this standby led now. An election prefers others
     /// (<c>logical_slots</c>).
     /// </summary>
-    /// <param name="view">The node.</param>
+    /// <param name="world">The node.</param>
     /// <param name="copies">What is known of its copies.</param>
-    public static bool AreUnready(NodeView view, FeedCopies copies)
+    public static bool AreUnready(NodeObservation world, FeedCopies copies)
     {
-        if (view.Server is not StandbyServer || view.State.Feeds is not { } feeds || !view.State.Settings.CopiesLogicalSlots) return false;
+        if (world.Server is not StandbyServer || world.State.Feeds is not { } feeds || !world.State.Settings.CopiesLogicalSlots) return false;
         foreach (string feed in feeds)
         {
-            if (copies.Unproven.Contains(feed) || view.Slots.FirstOrDefault(slot => slot.Name == feed) is not { IsPhysical: false } copy || IsSpent(copy)
-                || copy.IsSynced == FeedCopies.AgentCopies(view)) return true;
+            if (copies.Unproven.Contains(feed) || world.Slots.All.FirstOrDefault(slot => slot.Name == feed) is not { IsPhysical: false } copy || IsSpent(copy)
+                || copy.IsSynced == FeedCopies.AgentCopies(world)) return true;
         }
         return false;
     }
@@ -113,8 +114,8 @@ public static class FeedSlots
     /// and those whose consumers had confirmed more than there is here, as far as the former primary told.
     /// </summary>
     public static ImmutableSortedSet<string> Doubtful(NodeView view) =>
-        view.Server is not StandbyServer standby ? SlotNames.None : view.Copies.Unproven.Union(
-        from told in view.Consumed
+        view.Server is not StandbyServer standby ? SlotNames.None : view.Memory.Slots.Copies.Unproven.Union(
+        from told in view.Memory.Slots.Consumed
         where told.Position > standby.EndOfWal && told.Position > standby.ReplayLsn
             && view.State.Settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == told.Name)
         select told.Name);
@@ -123,17 +124,17 @@ public static class FeedSlots
     /// What operators must know of a change feed that the primary serves no more, or not after a failover, and of copies that nobody moves; empty when all is
     /// well.
     /// </summary>
-    /// <param name="view">The node.</param>
-    public static string Trouble(NodeView view)
+    /// <param name="world">The node.</param>
+    public static string Trouble(NodeObservation world)
     {
-        if (HasStaleCopies(view))
+        if (HasStaleCopies(world))
             return "copies of logical slots retain WAL and no longer advance, because this member does not stream from a primary of this cluster; restart "
                 + "this member to drop the copies";
-        if (!view.State.Settings.CopiesLogicalSlots || view.State.Leader != view.Self || view.Server is not PrimaryServer) return "";
-        foreach (PermanentSlot feed in view.State.Settings.PermanentSlots)
+        if (!world.State.Settings.CopiesLogicalSlots || world.State.Leader != world.Self || world.Server is not PrimaryServer) return "";
+        foreach (PermanentSlot feed in world.State.Settings.PermanentSlots)
         {
             if (!feed.IsLogical) continue;
-            string? trouble = OnPrimary(view, feed, view.Slots.FirstOrDefault(slot => slot.Name == feed.Name)).Rule switch
+            string? trouble = OnPrimary(world, feed, world.Slots.All.FirstOrDefault(slot => slot.Name == feed.Name)).Rule switch
             {
                 SlotRule.Member => "cannot be created as a logical slot, because a member's slot has the same name; rename the slot in the slots section",
                 SlotRule.Restart => "cannot be created until wal_level = logical takes effect; restart PostgreSQL",
@@ -148,20 +149,20 @@ public static class FeedSlots
         return "";
     }
 
-    private static (SlotStep Step, SlotRule Rule) OnPrimary(NodeView view, PermanentSlot feed, ReplicationSlot? slot)
+    private static (SlotStep Step, SlotRule Rule) OnPrimary(NodeObservation world, PermanentSlot feed, ReplicationSlot? slot)
     {
-        if (view.State.Members.Keys.Any(member => SlotNames.Of(member) == feed.Name)) return (SlotStep.Keep, SlotRule.Member);
+        if (world.State.Members.Keys.Any(member => SlotNames.Of(member) == feed.Name)) return (SlotStep.Keep, SlotRule.Member);
         if (slot is null)
         {
-            bool isAnnounced = view.State.Lease?.Slots.Any(told => told.Name == feed.Name && !told.Position.IsValid) == true;
-            return !isAnnounced && view.State.Feeds?.Contains(feed.Name) == true ? (SlotStep.Keep, SlotRule.Ended)
-                : view.Report.PendingRestartJson.Contains("\"wal_level\"", StringComparison.Ordinal) ? (SlotStep.Keep, SlotRule.Restart)
-                : (isAnnounced && MayAct(view) ? SlotStep.Create : SlotStep.Keep, SlotRule.Missing);
+            bool isAnnounced = world.State.Lease?.Slots.Any(told => told.Name == feed.Name && !told.Position.IsValid) == true;
+            return !isAnnounced && world.State.Feeds?.Contains(feed.Name) == true ? (SlotStep.Keep, SlotRule.Ended)
+                : world.Report.PendingRestartJson.Contains("\"wal_level\"", StringComparison.Ordinal) ? (SlotStep.Keep, SlotRule.Restart)
+                : (isAnnounced && MayAct(world) ? SlotStep.Create : SlotStep.Keep, SlotRule.Missing);
         }
         if (!IsOf(feed, slot)) return (SlotStep.Keep, SlotRule.Other);
         if (IsSpent(slot)) return (SlotStep.Keep, SlotRule.Ended);
-        if (slot.IsFailover || !FeedCopies.ServerCopies(view)) return (SlotStep.Keep, SlotRule.Needed);
-        return (MayAct(view) ? SlotStep.Mark : SlotStep.Keep, SlotRule.Plain);
+        if (slot.IsFailover || !FeedCopies.ServerCopies(world)) return (SlotStep.Keep, SlotRule.Needed);
+        return (MayAct(world) ? SlotStep.Mark : SlotStep.Keep, SlotRule.Plain);
     }
 
     /// <summary>
@@ -169,10 +170,11 @@ public static class FeedSlots
     /// forward, which its consumer would not notice, and only the log keeps it from being made again.
     /// </summary>
     private static bool IsGivenUp(NodeView view, ReplicationSlot slot, Lsn end) =>
-        view.State.Feeds?.Contains(slot.Name) == true && SlotRules.GivesUp(view.Disks.Data, slot.Active, slot.KeptFrom, end)
-        && view.SlotWatch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs;
+        view.State.Feeds?.Contains(slot.Name) == true && SlotRules.GivesUp(view.Memory.Disks.Data, slot.Active, slot.KeptFrom, end)
+        && view.Memory.Slots.Watch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs;
 
-    private static bool MayAct(NodeView view) => view.StateIsCurrent && view.State.Leadership is Led { Lease.Holder: var leader } && leader == view.Self;
+    private static bool MayAct(NodeObservation world) =>
+        world.StateIsCurrent && world.State.Leadership is Led { Lease.Holder: var leader } && leader == world.Self;
 
     private static (SlotStep Step, SlotRule Rule) OnStandby(ReplicationSlot? slot, bool mayDrop) => slot switch
     {
@@ -195,13 +197,14 @@ public static class FeedSlots
         // The primary has none any more, and says so itself.
         if (mayDrop && view.State.Lease is { OwnRenewal: true } lease && !FeedCopies.IsThere(lease, feed.Name) && IsGivenUp(view, slot, replayed))
             return Do(SlotStep.Drop, SlotRule.GivenUp);
-        SlotRule rule = view.Copies.Unproven.Contains(feed.Name) ? SlotRule.Unproven : SlotRule.Followed;
+        SlotRule rule = view.Memory.Slots.Copies.Unproven.Contains(feed.Name) ? SlotRule.Unproven : SlotRule.Followed;
         Lsn told = Lsn.Max(
-            SlotPlan.PositionIn(view.State.Lease?.Slots ?? [], feed.Name) ?? default, SlotPlan.PositionIn(view.ToldSlots, feed.Name) ?? default);
+            SlotPlan.PositionIn(view.State.Lease?.Slots ?? [], feed.Name)
+                ?? default, SlotPlan.PositionIn(view.Observed.Failsafe.ToldSlots, feed.Name) ?? default);
         Lsn reached = told < replayed ? told : replayed, at = slot.ConfirmedFlushLsn ?? default;
         if (reached > at) return Do(SlotStep.Advance, rule) with { Position = reached };
         // To where it is already: what it has read is read once more.
-        return at <= replayed && view.Copies.IsBehind(slot) ? Do(SlotStep.Advance, rule) with { Position = at } : Do(SlotStep.Keep, rule);
+        return at <= replayed && view.Memory.Slots.Copies.IsBehind(slot) ? Do(SlotStep.Advance, rule) with { Position = at } : Do(SlotStep.Keep, rule);
     }
 
     private static bool IsOf(PermanentSlot feed, ReplicationSlot slot) => !slot.IsPhysical && slot.Plugin == feed.Plugin && slot.Database == feed.Database;

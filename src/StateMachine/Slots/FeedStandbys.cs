@@ -20,51 +20,51 @@ namespace Patroni.Raft.StateMachine.Slots;
 public static class FeedStandbys
 {
     /// <summary>Names of their physical slots, sorted; the very set of before when nothing changed. Empty on a node that does not lead.</summary>
-    /// <param name="view">The node.</param>
+    /// <param name="world">The node.</param>
     /// <param name="idle">Since when nobody uses which slot.</param>
     /// <param name="before">The names of the turn before.</param>
-    public static ImmutableSortedSet<string> Of(NodeView view, SlotWatch idle, ImmutableSortedSet<string> before) =>
-        FeedSlots.AreGuarded(view) && view.State.Lease is { } lease && lease.Holder == view.Self ? Of(view, lease, idle, before) : SlotNames.None;
+    public static ImmutableSortedSet<string> Of(NodeObservation world, SlotWatch idle, ImmutableSortedSet<string> before) =>
+        FeedSlots.AreGuarded(world) && world.State.Lease is { } lease && lease.Holder == world.Self ? Of(world, lease, idle, before) : SlotNames.None;
 
-    internal static ImmutableSortedSet<string> Of(NodeView view, LeaderLease lease, SlotWatch idle, ImmutableSortedSet<string> before)
+    internal static ImmutableSortedSet<string> Of(NodeObservation world, LeaderLease lease, SlotWatch idle, ImmutableSortedSet<string> before)
     {
-        bool writes = view.Server is PrimaryServer && view.State.Leadership is Led;
+        bool writes = world.Server is PrimaryServer && world.State.Leadership is Led;
         // The one that this node replaces comes back when it has stopped, was started, maybe rewound.
-        NodeName? former = view.State.Lineage.Length > 1 ? view.State.Lineage[^2].Node : null;
+        NodeName? former = world.State.Lineage.Length > 1 ? world.State.Lineage[^2].Node : null;
         ImmutableSortedSet<string> awaited = SlotNames.None.Union(
-            view.State.Members.Values.Where(member => MayBeElected(member) && (writes ? IsAwaited(member) : IsExpected(member)))
+            world.State.Members.Values.Where(member => MayBeElected(member) && (writes ? IsAwaited(member) : IsExpected(member)))
             .Select(static member => SlotNames.Of(member.Name)));
         return awaited.SetEquals(before) ? before : awaited;
 
         bool MayBeElected(Member member)
         {
             MemberTags tags = MemberTags.Of(member.Report);
-            return member.Name != view.Self && member.Fence is null && tags is { FailoverPriority: > 0, NoStream: false }
-                && WalSources.Of(view.State, member.Name, tags.ReplicateFrom, view.Self) == view.Self;
+            return member.Name != world.Self && member.Fence is null && tags is { FailoverPriority: > 0, NoStream: false }
+                && WalSources.Of(world.State, member.Name, tags.ReplicateFrom, world.Self) == world.Self;
         }
 
         bool IsAwaited(Member member)
         {
             // Where one of the names is no physical slot, what reads the new names takes none of them. Without a slot nobody streams from here.
             if (SlotOf(member) is not { IsPhysical: true } slot) return false;
-            if (IsSynchronous(view.State, member.Name)) return true;
+            if (IsSynchronous(world.State, member.Name)) return true;
             // PostgreSQL would wait for ever for one that lost its WAL.
             if (slot.IsLost || slot.RestartLsn is not { } at) return false;
             string name = slot.Name;
             // By the position from which an election measures.
             return slot.Active
-                ? before.Contains(name) || Lsn.Lag(at, lease.KnownLsn) <= view.State.Settings.MaximumLagOnFailover
-                : before.Contains(name) && idle.IdleMs(name, view.NowMs) < view.State.Settings.TtlMs
+                ? before.Contains(name) || Lsn.Lag(at, lease.KnownLsn) <= world.State.Settings.MaximumLagOnFailover
+                : before.Contains(name) && idle.IdleMs(name, world.NowMs) < world.State.Settings.TtlMs
                     && (idle.WasUsed(name) || (member.Presence == MemberPresence.Alive && member.Name != former));
         }
 
         // Until its promotion is recorded: what it gave to consumers nobody else would have, and anybody else could be elected.
-        bool IsExpected(Member member) => view.Server is not (StandbyServer or PrimaryServer) || SlotOf(member) is { IsPhysical: true };
+        bool IsExpected(Member member) => world.Server is not (StandbyServer or PrimaryServer) || SlotOf(member) is { IsPhysical: true };
 
         ReplicationSlot? SlotOf(Member member)
         {
             string name = SlotNames.Of(member.Name);
-            return view.Slots.FirstOrDefault(slot => slot.Name == name);
+            return world.Slots.All.FirstOrDefault(slot => slot.Name == name);
         }
     }
 

@@ -49,11 +49,11 @@ public static class SlotPlan
     {
         if (view.State.SystemIdentifier == 0 || view.Server is not (PrimaryServer or StandbyServer)) return [];
         SortedDictionary<string, Wanted> wanted = WantedBy(view);
-        Dictionary<string, ReplicationSlot> present = view.Slots.ToDictionary(static slot => slot.Name);
+        Dictionary<string, ReplicationSlot> present = view.Observed.Slots.All.ToDictionary(static slot => slot.Name);
         var duties = ImmutableArray.CreateBuilder<SlotDuty>(wanted.Count + present.Count);
         foreach ((string name, Wanted want) in wanted)
             duties.Add(OfWanted(view, name, want, present.GetValueOrDefault(name)) with { Member = want.Member, Present = present.GetValueOrDefault(name) });
-        foreach (ReplicationSlot slot in view.Slots)
+        foreach (ReplicationSlot slot in view.Observed.Slots.All)
             if (!wanted.ContainsKey(slot.Name)) duties.Add(OfOther(view, slot) with { Present = slot });
         duties.Sort(static (a, b) => string.CompareOrdinal(a.Name, b.Name));
         return duties.ToImmutable();
@@ -74,8 +74,9 @@ public static class SlotPlan
             bool isUsedHere = StreamsFrom(view, member, tags);
             // With a ttl of 0 nothing is kept for later: only who streams from here has a slot here. But by these slots a new primary holds up the consumers of
             // logical ones (FeedStandbys), and before its promotion is recorded it makes none.
-            if (isUsedHere || mayLead && (settings.MemberSlotsTtlMs > 0 || FeedSlots.AreGuarded(view)))
-                wanted[name] = new(SlotOwner.Member, member.Name, isUsedHere, Later(ReachedBy(view, member), PositionIn(view.ToldSlots, name)));
+            if (isUsedHere || mayLead && (settings.MemberSlotsTtlMs > 0 || FeedSlots.AreGuarded(view.Observed)))
+                wanted[name] = new(SlotOwner.Member, member.Name, isUsedHere,
+                    Later(ReachedBy(view, member), PositionIn(view.Observed.Failsafe.ToldSlots, name)));
         }
         if (!mayLead) return wanted;
         foreach (PermanentSlot slot in settings.PermanentSlots)
@@ -87,7 +88,7 @@ public static class SlotPlan
                     wanted.TryAdd(slot.Name, new(SlotOwner.Permanent, null, leads, null) { Feed = slot });
                 continue;
             }
-            Lsn? told = Later(PositionIn(view.State.Lease?.Slots ?? [], slot.Name), PositionIn(view.ToldSlots, slot.Name));
+            Lsn? told = Later(PositionIn(view.State.Lease?.Slots ?? [], slot.Name), PositionIn(view.Observed.Failsafe.ToldSlots, slot.Name));
             wanted[slot.Name] = wanted.TryGetValue(slot.Name, out Wanted? members)
                 ? members with { Owner = SlotOwner.Permanent, Reached = Later(members.Reached, leads ? null : told) }
                 : new(SlotOwner.Permanent, null, leads, leads ? null : told);
@@ -162,9 +163,9 @@ public static class SlotPlan
             return Do(SlotStep.Advance, SlotRule.Position) with { Position = reached < end ? reached : end };
         // Made while its consumer was behind: the WAL before it was never here, and nothing can bring it. A new primary has told of nobody yet; the last one
         // has.
-        if (want is { Owner: SlotOwner.Permanent, IsUsedHere: false } && !(Later(want.Reached, PositionIn(view.Consumed, name)) >= at)
-            && !view.SlotWatch.WasReached(name, at)) return Do(SlotStep.Keep, SlotRule.Unready);
-        return want.Owner == SlotOwner.Member && SlotRules.GivesUp(view.Disks.Data, slot.Active, at, end)
+        if (want is { Owner: SlotOwner.Permanent, IsUsedHere: false } && !(Later(want.Reached, PositionIn(view.Memory.Slots.Consumed, name)) >= at)
+            && !view.Memory.Slots.Watch.WasReached(name, at)) return Do(SlotStep.Keep, SlotRule.Unready);
+        return want.Owner == SlotOwner.Member && SlotRules.GivesUp(view.Memory.Disks.Data, slot.Active, at, end)
             ? Do(SlotStep.Advance, SlotRule.GivenUp) with { Position = end }
             : Do(SlotStep.Keep, SlotRule.Needed);
     }
@@ -175,16 +176,18 @@ public static class SlotPlan
     /// </summary>
     private static SlotRule? WhyHoldsVacuum(NodeView view, Wanted want, ReplicationSlot slot) =>
         !want.IsUsedHere ? slot.HoldsVacuum ? SlotRule.Xmin : null
-        : slot is { Xmin: not null, CatalogXmin: null } && view.SlotWatch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs ? SlotRule.Away : null;
+        : slot is { Xmin: not null, CatalogXmin: null } && view.Memory.Slots.Watch.IdleMs(slot.Name, view.NowMs) >= view.State.Settings.TtlMs
+            ? SlotRule.Away
+            : null;
 
     private static SlotDuty OfOther(NodeView view, ReplicationSlot slot)
     {
         SlotDuty Do(SlotOwner owner, SlotStep step, SlotRule rule) => new(slot.Name, owner, step, rule);
         if (IsIgnored(view, slot)) return Do(SlotOwner.Ignored, SlotStep.Keep, SlotRule.Ignored);
-        if (FeedSlots.AreGuarded(view) && FeedSlots.IsLeftOver(view, slot))
+        if (FeedSlots.AreGuarded(view.Observed) && FeedSlots.IsLeftOver(view, slot))
             return Do(SlotOwner.Server, MayDrop(view, slot) ? SlotStep.Drop : SlotStep.Keep, SlotRule.LeftOver);
         if (slot.IsSynced && view.Server is StandbyServer)
-            return Do(SlotOwner.Server, SlotStep.Keep, FeedSlots.HasStaleCopies(view) ? SlotRule.StaleCopy : SlotRule.Copy);
+            return Do(SlotOwner.Server, SlotStep.Keep, FeedSlots.HasStaleCopies(view.Observed) ? SlotRule.StaleCopy : SlotRule.Copy);
         bool isFormerFeed = FeedSlots.WasMade(view, slot);
         if ((slot.IsFailover || slot.IsSynced) && !isFormerFeed) return Do(SlotOwner.Server, SlotStep.Keep, SlotRule.Server);
         if (slot.Name == Keeper) return Do(SlotOwner.Former, slot.Active ? SlotStep.Keep : SlotStep.Drop, SlotRule.Keeper);

@@ -22,7 +22,7 @@ public static class SlotPositions
         foreach (PermanentSlot permanent in view.State.Settings.PermanentSlots.OrderByDescending(static slot => slot.IsLogical))
         {
             if (positions.Count == Limits.SlotPositionCapacity) break;
-            ReplicationSlot? present = view.Slots.FirstOrDefault(slot => slot.Name == permanent.Name);
+            ReplicationSlot? present = view.Observed.Slots.All.FirstOrDefault(slot => slot.Name == permanent.Name);
             if (present?.Position is { IsValid: true } position) positions.Add(new(permanent.Name, position));
             else if (FeedSlots.IsAnnounced(view, permanent, present)) positions.Add(new(permanent.Name, default));
         }
@@ -67,7 +67,7 @@ public static class SlotPositions
         string own = SlotNames.Of(view.Self);
         return
         [
-            .. view.Slots.Where(slot => slot.Position is { IsValid: true } && slot.Name != own && (slot.IsPhysical || IsPermanent(slot.Name)))
+            .. view.Observed.Slots.All.Where(slot => slot.Position is { IsValid: true } && slot.Name != own && (slot.IsPhysical || IsPermanent(slot.Name)))
                 .Select(static slot => new SlotPosition(slot.Name, slot.Position!.Value)),
             new(own, SlotPlan.EndOf(view)),
         ];

@@ -1,5 +1,4 @@
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -27,18 +26,18 @@ public static class SlotRules
     /// What operators must know of a slot: one that would fill the disk and that nobody but them may give up, because it is no member's, or a change feed that
     /// ended; empty when there is none.
     /// </summary>
-    /// <param name="view">The node.</param>
+    /// <param name="world">The node.</param>
     /// <param name="data">Its disk.</param>
-    public static string Trouble(NodeView view, DiskHealth data)
+    public static string Trouble(NodeObservation world, DiskHealth data)
     {
-        Lsn? end = view.Server switch { PrimaryServer primary => primary.WriteLsn, StandbyServer standby => standby.ReplayLsn, _ => null };
-        foreach (ReplicationSlot slot in view.Slots)
+        Lsn? end = world.Server switch { PrimaryServer primary => primary.WriteLsn, StandbyServer standby => standby.ReplayLsn, _ => null };
+        foreach (ReplicationSlot slot in world.Slots.All)
         {
-            if (end is { } known && GivesUp(data, slot.Active, slot.KeptFrom, known) && !IsOfMember(view.State, slot))
+            if (end is { } known && GivesUp(data, slot.Active, slot.KeptFrom, known) && !IsOfMember(world.State, slot))
                 return $"inactive replication slot {slot.Name} retains WAL and will fill the disk; if the slot is no longer needed, run: patroni-raft slots --drop "
                     + $"{slot.Name}";
         }
-        return FeedSlots.Trouble(view);
+        return FeedSlots.Trouble(world);
     }
 
     private static bool IsOfMember(ClusterState state, ReplicationSlot slot) => state.Members.Keys.Any(member => SlotNames.Of(member) == slot.Name);

@@ -12,7 +12,7 @@ internal static class HungServer
     internal static string Hung(NodeView view, string advice) => view.Server is ServerUnresponsive { LockedBy: not null }
         ? $"{HungReason}, because a shared catalog is locked; end the transaction that holds the lock on the primary"
         // The stall's message says whether a failover is coming.
-        : view.Stall.Cause != StallCause.None ? $"{HungReason}; see the problem {ProblemCodes.Stalled}"
+        : view.Memory.Stall.Cause != StallCause.None ? $"{HungReason}; see the problem {ProblemCodes.Stalled}"
         : $"{HungReason}; {advice}";
 
     /// <summary>Whether it has not answered for a whole ttl: a busy machine, or a checkpoint, makes it silent for moments.</summary>

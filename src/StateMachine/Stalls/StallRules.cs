@@ -17,60 +17,61 @@ public static class StallRules
     private const string NoCandidate = "no standby can be elected";
 
     /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
-    internal static ProbeTarget? TargetOf(NodeView view) =>
-        view.Kind == PeerKind.Data && StallLimits.Target(view.State) is { } target
-        && (target.Leader == view.Self
-            || (view is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !view.State.IsNonVoter(view.Self)))
+    internal static ProbeTarget? TargetOf(NodeObservation world) =>
+        world.Kind == PeerKind.Data && StallLimits.Target(world.State) is { } target
+        && (target.Leader == world.Self
+            || (world is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !world.State.IsNonVoter(world.Self)))
             ? target
             : null;
 
     /// <summary>What a standby reports. A leader that is stopped or starting is not expected to answer.</summary>
-    internal static bool CannotReachLeader(NodeView view, PortProbe probe) =>
-        probe.Answer != PortAnswer.Answered && TargetOf(view) is { } target && target.Leader != view.Self && probe.Epoch == target.Epoch
-        && view.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running };
+    internal static bool CannotReachLeader(NodeObservation world, PortProbe probe) =>
+        probe.Answer != PortAnswer.Answered && TargetOf(world) is { } target && target.Leader != world.Self && probe.Epoch == target.Epoch
+        && world.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running };
 
     /// <summary>Whether the last look at PostgreSQL is too old for a decision about a stall.</summary>
     internal static bool NeedsLook(NodeView view, long lookedMs) =>
-        view.Stall.Cause != StallCause.None && view.Server is PrimaryServer && view.NowMs - lookedMs >= 2 * LookMs;
+        view.Memory.Stall.Cause != StallCause.None && view.Server is PrimaryServer && view.NowMs - lookedMs >= 2 * LookMs;
 
     /// <summary>Whether the stall has lasted long enough to act on it.</summary>
-    public static bool IsEstablished(NodeView view) => view.Stall.Cause switch
+    public static bool IsEstablished(NodeView view) => view.Memory.Stall.Cause switch
     {
         StallCause.None => false,
         StallCause.CrashLoop => true,
-        _ => view.Stall.StalledMs >= StallLimits.LimitMs(view),
+        _ => view.Memory.Stall.StalledMs >= StallLimits.LimitMs(view.Observed),
     };
 
     /// <summary>Whether a clean stop would hang.</summary>
     internal static bool Hangs(NodeView view) =>
-        view.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck or StallCause.SenderStuck, StalledMs: >= StallLimits.ReportAfterMs };
+        view.Memory.Stall is { Cause: StallCause.NotAccepting or StallCause.WalStuck or StallCause.SenderStuck, StalledMs: >= StallLimits.ReportAfterMs };
 
     /// <summary>Whether the leader gives up its leadership now.</summary>
-    public static bool FailsOver(NodeView view) => IsEstablished(view) && !StallLimits.AwaitsShutdown(view, view.Stall) && WhyItStays(view) is null;
+    public static bool FailsOver(NodeView view) =>
+        IsEstablished(view) && !StallLimits.AwaitsShutdown(view.Observed, view.Memory.Stall) && WhyItStays(view) is null;
 
     /// <summary>Whether a hung postmaster has no successor. A restart in place is then the only way to end the outage.</summary>
     internal static bool IsOnlyCopyHung(NodeView view) =>
-        view is { Stall.Cause: StallCause.NotAccepting, State.IsStandbyCluster: false } && WhyItStays(view) == NoCandidate;
+        view is { Memory.Stall.Cause: StallCause.NotAccepting, State.IsStandbyCluster: false } && WhyItStays(view) == NoCandidate;
 
     /// <summary>
     /// Whether health checks fail. A primary that has served clients since its standbys lost contact stays in the
     /// load balancer: once removed, it would get no statement that could show it to be reachable.
     /// </summary>
-    public static bool IsDown(NodeView view) => view.Stall.Cause switch
+    public static bool IsDown(NodeView view) => view.Memory.Stall.Cause switch
     {
         StallCause.None => false,
         StallCause.ShuttingDown => true,
-        _ when view.Stall is { SparesOpenSessions: true, ServesClients: true } => FailsOver(view),
-        StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Stall.CrashesMs[^1] < StallLimits.LimitMs(view),
+        _ when view.Memory.Stall is { SparesOpenSessions: true, ServesClients: true } => FailsOver(view),
+        StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Memory.Stall.CrashesMs[^1] < StallLimits.LimitMs(view.Observed),
         _ => IsEstablished(view),
     };
 
     /// <summary>Whether the synchronous set stays as it is. Without its synchronous standbys, a primary that nobody reaches could not be replaced.</summary>
     internal static bool HoldsSynchronousSet(NodeView view) =>
-        view.Stall is { Cause: not StallCause.None, ServesClients: false } && StallLimits.IsUnreachable(view.State) && WhyItStays(view) is null;
+        view.Memory.Stall is { Cause: not StallCause.None, ServesClients: false } && StallLimits.IsUnreachable(view.State) && WhyItStays(view) is null;
 
     /// <summary>The cause in words.</summary>
-    internal static string Describe(NodeView view) => view.Stall.Cause switch
+    internal static string Describe(NodeView view) => view.Memory.Stall.Cause switch
     {
         StallCause.NotAccepting => $"PostgreSQL on {view.Self} does not answer new connections",
         StallCause.ShuttingDown => $"PostgreSQL on {view.Self} is shutting down and refuses new connections",
@@ -85,22 +86,23 @@ public static class StallRules
 
     /// <summary>The cause that <see cref="Note"/> names. A crash loop is reported even while its failover backs off.</summary>
     public static StallCause ReportedCause(NodeView view) =>
-        view.Stall is { Cause: StallCause.None, CrashesMs.Count: >= StallLimits.Crashes } ? StallCause.CrashLoop : view.Stall.Cause;
+        view.Memory.Stall is { Cause: StallCause.None, CrashesMs.Count: >= StallLimits.Crashes } ? StallCause.CrashLoop : view.Memory.Stall.Cause;
 
     /// <summary>The member's status: the cause and the next step. Null while there is nothing to report.</summary>
     public static string? Note(NodeView view)
     {
-        StallTracker stall = view.Stall;
+        StallTracker stall = view.Memory.Stall;
         if (ReportedCause(view) != stall.Cause)
-            return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {StallLimits.CrashLimit(view)} crashes: look for the statement in its log";
+            return $"{Describe(view)}; earlier primaries stalled too, so a failover needs {StallLimits.CrashLimit(view.Observed, stall)} crashes: look for the statement in its log";
         if (stall.Cause == StallCause.None || (stall is { StalledMs: < StallLimits.ReportAfterMs, ServesClients: false } && !IsEstablished(view))) return null;
         if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; there is no automatic failover: {Remedy(view)}";
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
-        string after = $"after {StallLimits.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)";
+        string after = $"after {StallLimits.LimitMs(view.Observed) / 1000d:0.#} s (primary_stall_timeout)";
         if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
         string check = stall.Cause == StallCause.Unreachable ? "check the network and the firewall" : "check its log and its processes";
-        string next = StallLimits.AwaitsShutdown(view, stall) || (stall.Cause == StallCause.ShuttingDown && StallLimits.WhyNothingIsDone(view) is not null)
-            ? StallLimits.WhyNothingIsDone(view) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
+        string next = StallLimits.AwaitsShutdown(view.Observed, stall)
+            || (stall.Cause == StallCause.ShuttingDown && StallLimits.WhyNothingIsDone(view.Observed) is not null)
+            ? StallLimits.WhyNothingIsDone(view.Observed) is { } idle ? $"{idle}: end its sessions, or run pg_ctl stop -m fast" : $"the agent restarts it {after}"
             : (WhyItStays(view) ?? (stall is { SparesOpenSessions: true, ServesClients: true } ? "it still serves clients" : null)) is { } why
                 ? $"it stays {(view.State.IsStandbyCluster ? "standby leader" : "primary")} because {why}: {check}"
                 : $"a standby takes over {after}";
@@ -120,11 +122,11 @@ public static class StallRules
 
     private static string? WhyItStays(NodeView view)
     {
-        if (StallLimits.WhyNothingIsDone(view) is { } idle) return idle;
-        if (StallTracker.NeedsOperator(view.Stall.Cause)) return "a failover would be unsafe";
-        if (view.State.Leadership is not Led led || !StallLimits.HasQuorum(view, view.LeaseAtMs)) return "the Raft group has no quorum";
+        if (StallLimits.WhyNothingIsDone(view.Observed) is { } idle) return idle;
+        if (StallTracker.NeedsOperator(view.Memory.Stall.Cause)) return "a failover would be unsafe";
+        if (view.State.Leadership is not Led led || !StallLimits.HasQuorum(view.Observed, view.Observed.Raft.Timers.LeaseAtMs)) return "the Raft group has no quorum";
         if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return NoCandidate;
-        Lsn needed = view.Stall.Cause == StallCause.Unreachable ? view.Stall.CommitLsn : default;
+        Lsn needed = view.Memory.Stall.Cause == StallCause.Unreachable ? view.Memory.Stall.CommitLsn : default;
         return !needed.IsValid || StallLimits.Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
 }

@@ -14,7 +14,8 @@ internal static class RemoteOutageDecisions
     /// <summary>A member whose standby leader is cut off from the remote primary finds out whether it is cut off too.</summary>
     internal static Decision AlsoTryRemote(NodeView view, Decision decision) =>
         decision.Effects.IsEmpty && RemoteOutage.IsLeaderCutOff(view.State)
-        && !(view.Remote is { } seen && seen.IsCurrent(view.State, view.NowMs) && view.NowMs - seen.SeenMs < StandbyClusterDecisions.RemoteLookMs)
+        && !(view.Observed.Remote.Sight is { } seen && seen.IsCurrent(view.State, view.NowMs)
+            && view.NowMs - seen.SeenMs < StandbyClusterDecisions.RemoteLookMs)
             ? decision with { Effects = [new LookAtRemote()] }
             : decision;
 
@@ -23,17 +24,17 @@ internal static class RemoteOutageDecisions
 
     /// <summary>The other members need a moment to report their own attempts.</summary>
     internal static Decision? WhenCutOffAlone(NodeView view) =>
-        view.RemoteOutage is { } outage && view.NowMs - outage.SinceMs >= StandbyClusterDecisions.RemoteLookMs
-        ? Decision.Wait(NodeRule.StandbyCutOff, $"{CutOffAlone(view, outage)}; " + (StallLimits.WhyNothingIsDone(view) is { } idle
+        view.Memory.RemoteOutage is { } outage && view.NowMs - outage.SinceMs >= StandbyClusterDecisions.RemoteLookMs
+        ? Decision.Wait(NodeRule.StandbyCutOff, $"{CutOffAlone(view, outage)}; " + (StallLimits.WhyNothingIsDone(view.Observed) is { } idle
             ? $"{idle}: repair the connection, or switch over to {outage.Candidate}"
-            : $"{outage.Candidate} takes over after {StallLimits.LimitMs(view) / 1000d:0.#} s (primary_stall_timeout)"))
+            : $"{outage.Candidate} takes over after {StallLimits.LimitMs(view.Observed) / 1000d:0.#} s (primary_stall_timeout)"))
         : null;
 
     internal static Decision? LeaveToConnectedMember(NodeView view, LeaderLease lease)
     {
-        if (view.RemoteOutage is not { } outage || !outage.IsOver(view)) return null;
+        if (view.Memory.RemoteOutage is not { } outage || !outage.IsOver(view.Observed, view.Memory.Replication.WalArrived.AtMs)) return null;
         if (view.Server is ServerStopped) return LeaseDecisions.Release(view, lease, VacancyReason.Stalled, CutOffAlone(view, outage), outage.Candidate);
-        return StallLimits.HasQuorum(view, view.LeaseAtMs) && !RetryRules.TooSoon(view, ActionKind.Stop)
+        return StallLimits.HasQuorum(view.Observed, view.Observed.Raft.Timers.LeaseAtMs) && !RetryRules.TooSoon(view, ActionKind.Stop)
             ? Decision.Do(NodeRule.StallStop, $"{CutOffAlone(view, outage)}; stopping PostgreSQL so that {outage.Candidate} can take over",
                 new RunAction(new StopAction(false)))
             : null;

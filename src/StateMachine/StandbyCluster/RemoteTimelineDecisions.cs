@@ -20,7 +20,7 @@ internal static class RemoteTimelineDecisions
         ClusterState state = view.State;
         if (DemotionToken.Of(state) is not { } end || timeline != end.Timeline || state.Settings.Remote is not { Host.Length: > 0 }
             || !IsMaybeMadeTwice(state, timeline)) return null;
-        RemoteSight? remote = view.Remote is { } seen && seen.Epoch == state.Lease!.Epoch ? seen : null;
+        RemoteSight? remote = view.Observed.Remote.Sight is { } seen && seen.Epoch == state.Lease!.Epoch ? seen : null;
         Lsn there = remote?.EndOf(timeline) ?? default;
         bool isOther = end.IsExceededBy(timeline, there);
         if (remote is not null && !isOther && (remote.Timeline > timeline || remote.SystemIdentifier != end.SystemIdentifier)) return null;
@@ -48,7 +48,7 @@ internal static class RemoteTimelineDecisions
     }
 
     /// <summary>Whether the other site has such a timeline, as the present standby leader found out.</summary>
-    internal static bool HasTwin(NodeView view) => view.Remote is { IsTwin: true } seen && seen.Epoch == view.State.Lease!.Epoch;
+    internal static bool HasTwin(NodeView view) => view.Observed.Remote.Sight is { IsTwin: true } seen && seen.Epoch == view.State.Lease!.Epoch;
 
     /// <summary>Takes nothing more from the other site where its timeline is not the one here; null when it is, or nobody can tell.</summary>
     internal static Decision? LeaveTwin(NodeView view, StandbyServer standby)
@@ -62,6 +62,8 @@ internal static class RemoteTimelineDecisions
             + $"pg_rewind cannot detect the divergence; {advice}";
         if (standby.Upstream is not null && !RetryRules.TooSoon(view, ActionKind.Follow)) return CommonDecisions.Detach(NodeRule.StandbyDiverged, reason);
         Decision decision = Decision.Wait(NodeRule.StandbyDiverged, reason);
-        return view.NowMs - view.Remote!.SeenMs < StandbyClusterDecisions.RemoteLookMs ? decision : decision with { Effects = [new LookAtRemote()] };
+        return view.NowMs - view.Observed.Remote.Sight!.SeenMs < StandbyClusterDecisions.RemoteLookMs
+            ? decision
+            : decision with { Effects = [new LookAtRemote()] };
     }
 }

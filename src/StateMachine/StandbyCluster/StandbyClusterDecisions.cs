@@ -58,7 +58,7 @@ internal static class StandbyClusterDecisions
     internal static bool IsCutOffFromRemote(NodeView view) =>
         view.State.IsStandbyCluster && view.State.Leader == view.Self && view.Server is StandbyServer { IsStreaming: false }
             && view.State.Settings.Remote is { Host.Length: > 0 }
-        && view.NowMs - view.WalArrivedAtMs > view.State.Settings.TtlMs;
+        && view.NowMs - view.Memory.Replication.WalArrived.AtMs > view.State.Settings.TtlMs;
 
     /// <summary>
     /// Why WAL that is here is not in the history of the standby leader, or null when it is, as far as the log can tell. A timeline above the leader's came

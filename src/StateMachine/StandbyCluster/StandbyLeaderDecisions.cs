@@ -23,7 +23,7 @@ internal static class StandbyLeaderDecisions
     {
         LeaderLease lease = view.State.Lease!;
         if (lease.Epoch.Generation != view.State.Generation) return LeaseDecisions.OfFormerGeneration(view, lease);
-        if (!lease.OwnRenewal || view.RenewedEpoch != lease.Epoch)
+        if (!lease.OwnRenewal || view.Memory.Lease.Keeper.RenewedEpoch != lease.Epoch)
             return Decision.Wait(NodeRule.LeaseFirstRenewal, "this member holds the lease; waiting for the first lease renewal before following the remote primary");
         // Nobody else would finish it where there is no other member; where there is, that one is not kept waiting for a remote primary which may never come
         // back.
@@ -68,13 +68,13 @@ internal static class StandbyLeaderDecisions
         if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && SwitchoverDecisions.AwaitLastReport(view, led, due) is { } report)
             return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
-        if (view.State.Settings.IsStandbyCluster && view.Remote is { IsTwin: false } remote && remote.Epoch == lease.Epoch
+        if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { IsTwin: false } remote && remote.Epoch == lease.Epoch
             && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
             && remote.WhyParted(data.Timeline, data.ControlLsn) is { } why) return StandbyClusterDecisions.RewindToRemote(view, why);
         // A start that took too long was given up as one of a leader.
         if (RetryRules.FailedHere(view, ActionKind.StartStandby) || RetryRules.FailedHere(view, ActionKind.StartPrimary))
-            return LeaseDecisions.Release(view, lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.LastAction!.Reason}");
-        bool stoppedHere = view.LastAction is { Kind: ActionKind.Stop or ActionKind.Rewind, Succeeded: true };
+            return LeaseDecisions.Release(view, lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.Memory.Actions.Last!.Reason}");
+        bool stoppedHere = view.Memory.Actions.Last is { Kind: ActionKind.Stop or ActionKind.Rewind, Succeeded: true };
         NodeName? upstream = MayFollowRemote(view) ? RemotePrimary.Name : null;
         return view.State.Settings.Pause && !stoppedHere && led is not null
             ? Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused")
@@ -96,7 +96,7 @@ internal static class StandbyLeaderDecisions
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
         if (RemoteTimelineDecisions.LeaveTwin(view, standby) is { } left) return SwitchoverDecisions.SwitchAway(view, led) ?? left;
-        bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
+        bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
         NodeName remote = StandbyClusterDecisions.RemoteOf(view);
         if (!RemotePrimary.Is(standby.Upstream) && RemoteTimelineDecisions.AwaitNewTimeline(view, WalOrigin.NewestTimeline(view.Data, standby)) is { } wait)
             return SwitchoverDecisions.SwitchAway(view, led) ?? wait;
@@ -111,7 +111,7 @@ internal static class StandbyLeaderDecisions
                     new RunAction(new FollowAction(remote) { Mark = FollowMark.Of(led.Promotion, view.State) }));
         }
         if (SwitchoverDecisions.SwitchAway(view, led) is { } away) return away;
-        return (standby.IsStreaming && view.BadRecord is null) || view.State.Settings.Remote is not { Host.Length: > 0 }
+        return (standby.IsStreaming && view.Memory.Replication.Replay.Reason is null) || view.State.Settings.Remote is not { Host.Length: > 0 }
             ? Decision.Wait(NodeRule.StandbySteady, $"no action. I am ({view.Self}), the standby leader with the lock")
             : WhenDisconnected(view, standby);
     }
@@ -122,7 +122,7 @@ internal static class StandbyLeaderDecisions
     /// </summary>
     private static Decision WhenDisconnected(NodeView view, StandbyServer standby)
     {
-        RemoteSight? remote = view.Remote is { } seen && seen.Epoch == view.State.Lease!.Epoch ? seen : null;
+        RemoteSight? remote = view.Observed.Remote.Sight is { } seen && seen.Epoch == view.State.Lease!.Epoch ? seen : null;
         Decision decision = remote is null ? RemoteOutageDecisions.WhenCutOffAlone(view) ?? WhyNotStreaming(view, standby) : JudgeRemote(view, standby, remote);
         if (remote is not null && view.NowMs - remote.SeenMs < StandbyClusterDecisions.RemoteLookMs) return decision;
         return decision.Effects.IsEmpty
@@ -149,8 +149,8 @@ internal static class StandbyLeaderDecisions
                 $"timeline {standby.Timeline} is not in the history of the remote cluster's timeline {remote.Timeline}, and the remote cluster has no primary. "
                     + "If the remote cluster has the data to keep, promote the remote cluster; this cluster must then discard its own timeline");
         // PostgreSQL tries the same server again and again by itself.
-        bool triedAll = view.State.Settings.Remote!.Servers.Length == 1 || view.BadRecord is not null
-            || (view.LastAction is { Kind: ActionKind.Follow } last && view.NowMs - last.EndedMs < StandbyClusterDecisions.RemoteLookMs);
+        bool triedAll = view.State.Settings.Remote!.Servers.Length == 1 || view.Memory.Replication.Replay.Reason is not null
+            || (view.Memory.Actions.Last is { Kind: ActionKind.Follow } last && view.NowMs - last.EndedMs < StandbyClusterDecisions.RemoteLookMs);
         return triedAll ? WhyNotStreaming(view, standby)
             : Decision.Do(NodeRule.StandbyFindRemote, "not streaming, although a remote server is reachable; choosing the upstream from standby_cluster.host again",
                 new RunAction(new FollowAction(StandbyClusterDecisions.RemoteOf(view))));
@@ -158,7 +158,7 @@ internal static class StandbyLeaderDecisions
 
     private static Decision WhyNotStreaming(NodeView view, StandbyServer standby) =>
         // A server that was started anew asks for all WAL again from there on.
-        view.BadRecord is { } bad ? Decision.Wait(NodeRule.StandbyDiverged, $"{bad}; restart this member to fetch the WAL again. If that does not help, {StandbyClusterDecisions.AdviceFor(view)}")
+        view.Memory.Replication.Replay.Reason is { } bad ? Decision.Wait(NodeRule.StandbyDiverged, $"{bad}; restart this member to fetch the WAL again. If that does not help, {StandbyClusterDecisions.AdviceFor(view)}")
         : standby.MissingSegment.Length > 0
             ? Decision.Wait(NodeRule.StandbyWalRemoved,
                 $"not streaming: the remote primary has already removed WAL segment {standby.MissingSegment}. Unless restore_command can fetch "

@@ -34,7 +34,7 @@ internal static class StandbyReplicaDecisions
         if (WalOrigin.IsOutsideLineage(view))
             return Decision.Wait(NodeRule.StandbyUnrecorded,
                 "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence: reinitialize this member");
-        if (view.BadRecord is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
+        if (view.Memory.Replication.Replay.Reason is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
         return view.Server switch
         {
             ServerStopped => StartInStandbyCluster(view, led, (PresentData)view.Data),
@@ -42,7 +42,7 @@ internal static class StandbyReplicaDecisions
             ServerRefusing refusing => ReplicaDecisions.FollowUnasked(view, led, refusing),
             ServerStarting starting
                 when (starting.Recovery.IsIdle || view.NowMs - starting.SinceMs >= ReplicaDecisions.LongStartMs)
-                    && view.FollowMark?.IsFor(led.Promotion) != true
+                    && view.Observed.Directory.FollowMark?.IsFor(led.Promotion) != true
                     && !view.State.Settings.Pause && !RetryRules.TooSoon(view, ActionKind.Stop) =>
                 Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
                     new RunAction(new StopAction(false))),
@@ -70,7 +70,7 @@ internal static class StandbyReplicaDecisions
             return StandbyClusterDecisions.RewindToRemote(view, why);
         if ((RecoveryDecisions.RestartForRemoteTimelines(view) ?? ReplicaDecisions.RaiseLimits(view, standby)) is { } restart) return restart;
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
-        bool marked = view.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
+        bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
         if (standby.Upstream == upstream && marked) return ReplicaDecisions.Follows(view, led, standby, upstream);
         return RetryRules.TooSoon(view, ActionKind.Follow)
             ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {upstream?.Value ?? "the archive"}: {RetryRules.AttemptsOf(view, ActionKind.Follow)!.Reason}")

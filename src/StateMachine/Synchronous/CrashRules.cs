@@ -20,7 +20,7 @@ internal static class CrashRules
     {
         ClusterState state = view.State;
         // A release cannot be taken back, so the Raft group must be known to work. Without pg_rewind this member could not rejoin.
-        if (!ClusterChecks.ArePossible(state) || view.NowMs - view.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
+        if (!ClusterChecks.ArePossible(state) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
             || view.Data is not PresentData { ShutDownCleanly: false, IsBackup: false, RedoLsn.IsValid: true, WalEnd: { } end } data) return false;
         Member[] standbys = [.. state.Sync.Standbys.Select(standby => state.Members.GetValueOrDefault(standby.Node)).OfType<Member>()
             .Where(member => SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, led.Promotion.Timeline, primaryRuns: false) is null)];

@@ -60,18 +60,19 @@ public static class PledgeRules
     /// </summary>
     internal static long? NextCheckMs(NodeView view) =>
         view is { Server: PrimaryServer, Lease.ByPromises: false } && view.State.Leader == view.Self && ClusterChecks.ArePossible(view.State)
-            ? Math.Max(view.LeaseAtMs + Limits.PledgeRenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
+            ? Math.Max(view.Observed.Raft.Timers.LeaseAtMs + Limits.PledgeRenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
             : null;
 
     /// <summary>Whether this primary has missed a renewal, so that it has to find out whether its synchronous standbys are within reach.</summary>
-    internal static bool IsRenewalLate(NodeView view) => NextCheckMs(view) is not null && view.NowMs - view.LeaseAtMs >= Limits.PledgeRenewalMs + AlarmedMs;
+    internal static bool IsRenewalLate(NodeView view) =>
+        NextCheckMs(view) is not null && view.NowMs - view.Observed.Raft.Timers.LeaseAtMs >= Limits.PledgeRenewalMs + AlarmedMs;
 
     private static bool IsAlarmed(NodeView view, PrimaryContact contact) =>
         contact is { Count: > 0, Kind: not ContactKind.Accepted } && contact.Node == view.State.Leader;
 
     /// <summary>Whether the primary was not reached last, and it will soon be known what that means.</summary>
     internal static bool IsSuspicious(NodeView view) =>
-        Watched(view) is not null && IsAlarmed(view, view.Contact) && view.NowMs - view.Contact.SinceMs < AlarmMs;
+        Watched(view) is not null && IsAlarmed(view, view.Memory.Pledges.Contact) && view.NowMs - view.Memory.Pledges.Contact.SinceMs < AlarmMs;
 
     /// <summary>
     /// Why the primary is gone, or null. Its replication connection must be lost or silent and its host must not take a connection, for neither PostgreSQL nor
@@ -80,11 +81,11 @@ public static class PledgeRules
     /// </summary>
     internal static string? WhyGone(NodeView view)
     {
-        if (Watched(view) is not { } primary || !IsAlarmed(view, view.Contact)) return null;
-        PrimaryContact contact = view.Contact;
+        if (Watched(view) is not { } primary || !IsAlarmed(view, view.Memory.Pledges.Contact)) return null;
+        PrimaryContact contact = view.Memory.Pledges.Contact;
         // The next Raft leader may commit a last renewal seconds after the primary was lost with the former one: who lives goes on renewing.
-        bool renews = view.NowMs - view.LeaseAtMs <= view.State.Settings.RenewalIntervalMs + LateMs;
-        if (renews && view.LeaseAtMs > contact.SinceMs + LateMs) return null;
+        bool renews = view.NowMs - view.Observed.Raft.Timers.LeaseAtMs <= view.State.Settings.RenewalIntervalMs + LateMs;
+        if (renews && view.Observed.Raft.Timers.LeaseAtMs > contact.SinceMs + LateMs) return null;
         bool streams = view.Server is StandbyServer { IsStreaming: true };
         long sinceMs = contact.LastMs - contact.SinceMs;
         return contact.Kind switch
@@ -99,7 +100,8 @@ public static class PledgeRules
     /// <summary>Whether a pledge of this node counts under the leadership in force, or is on its way and may yet.</summary>
     internal static bool MayCount(NodeView view) =>
         view.State.Lease is { } lease
-            && (HasPledged(lease, view.Self) || (view.Pledged.Epoch == lease.Epoch && view.Pledged.LastSignIndex == lease.LastSignIndex));
+            && (HasPledged(lease, view.Self)
+                || (view.Memory.Pledges.Pledged.Epoch == lease.Epoch && view.Memory.Pledges.Pledged.LastSignIndex == lease.LastSignIndex));
 
     /// <summary>Whether the log has the pledge of a node.</summary>
     internal static bool HasPledged(LeaderLease lease, NodeName node)
@@ -115,7 +117,7 @@ public static class PledgeRules
     /// </summary>
     public static bool IsSilenced(NodeView view) =>
         view.State is { Settings.SynchronousFastFailover: true, Sync.Leader: not null } && view.Lease is not { Unbounded: true }
-        && !(view.Server is PrimaryServer server && CanAcknowledge(view.Names, WithoutUnreached(view, StandbyPulse.WithoutLost(view, server))));
+        && !(view.Server is PrimaryServer server && CanAcknowledge(view.Observed.Sync.Names, WithoutUnreached(view, StandbyPulse.WithoutLost(view, server))));
 
     /// <summary>
     /// PostgreSQL keeps the connection of a standby beyond a partition, above all while nothing is written. Without renewals, only the standbys whose hosts
@@ -123,8 +125,8 @@ public static class PledgeRules
     /// </summary>
     private static PrimaryServer WithoutUnreached(NodeView view, PrimaryServer server)
     {
-        if (!IsRenewalLate(view) || view.NowMs - view.LeaseAtMs < OfferedMs) return server;
-        foreach ((NodeName node, StandbyPulse pulse) in view.Sync.Pulses)
+        if (!IsRenewalLate(view) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs < OfferedMs) return server;
+        foreach ((NodeName node, StandbyPulse pulse) in view.Memory.Sync.Pulses)
         {
             if (view.NowMs - pulse.ReachedMs >= OfferedMs && ServerFacts.RowOf(server, node) is { } row)
                 server = server with { Standbys = server.Standbys.Remove(row) };
@@ -154,7 +156,7 @@ public static class PledgeRules
         bool isLate = IsRenewalLate(view);
         foreach (SyncMember member in view.State.Sync.Standbys)
         {
-            if (view.Sync.Pulses.GetValueOrDefault(member.Node) is not { } pulse || pulse.TriedMs >= oldestMs) continue;
+            if (view.Memory.Sync.Pulses.GetValueOrDefault(member.Node) is not { } pulse || pulse.TriedMs >= oldestMs) continue;
             if (pulse.SilentMs < StandbyPulse.TriedFromMs && !(isLate && view.NowMs - pulse.TriedMs >= StandbyPulse.TriedFromMs)) continue;
             // Whatever its host says, it counts as gone.
             if (pulse.SilentMs >= Math.Max(StandbyPulse.SilenceMs, view.State.Settings.TtlMs)) continue;

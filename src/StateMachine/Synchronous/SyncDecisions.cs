@@ -22,21 +22,22 @@ internal static class SyncDecisions
         DynamicConfiguration settings = view.State.Settings;
         if (!SyncKeeper.IsManaged(view.State) || SyncKeeper.NamesBeforePromotion(settings) is not { } wanted) return null;
         // Availability comes first where the mode is not strict. Without a set no names were prepared, and to prove them takes checkpoints.
-        bool goesAlone = sync.Leader is null || view.Sync.Failure.Length > 0 || view.Sync.BeforeAlone?.Epoch == lease.Epoch;
+        bool goesAlone = sync.Leader is null || view.Memory.Sync.Failure.Length > 0 || view.Memory.Sync.BeforeAlone?.Epoch == lease.Epoch;
         if (!wanted.IsBlocked || (!settings.SynchronousModeStrict && goesAlone))
         {
             // A wider set that was proposed to give leadership away may be on its way still: the next version rules it out.
-            return sync.Leader == view.Self && sync.Standbys.IsEmpty && view.Sync.ProposedAt != sync.Version ? null
+            return sync.Leader == view.Self && sync.Standbys.IsEmpty && view.Memory.Sync.ProposedAt != sync.Version ? null
                 : Decision.Do(NodeRule.LeaderSyncAlone, $"{view.Self} will commit without a synchronous standby until a standby catches up; no other member can be elected until then",
                     new Propose(new SetSyncState(lease.Epoch, sync.Version, view.Self, [], 0)));
         }
         // While names are being set, what was proven may be of an earlier life of the server.
-        if (view.Names is { IsManaged: true } names && names.InForce == wanted.ToString() && view.Sync is { Ordered: null, Proof: { } proof }
+        if (view.Observed.Sync.Names is { IsManaged: true } names && names.InForce == wanted.ToString()
+            && view.Memory.Sync is { Ordered: null, Proof: { } proof }
             && proof.Names == wanted) return null;
-        return view.Sync.Ordered is null && (view.Sync.Failure.Length == 0 || view.NowMs - view.Sync.EndedMs >= SyncKeeper.RetryMs)
+        return view.Memory.Sync.Ordered is null && (view.Memory.Sync.Failure.Length == 0 || view.NowMs - view.Memory.Sync.EndedMs >= SyncKeeper.RetryMs)
             ? Decision.Do(NodeRule.LeaderSyncNames, "setting synchronous_standby_names before the promotion", new SetNames(wanted))
             : Decision.Wait(NodeRule.LeaderSyncNames,
-                $"waiting for synchronous_standby_names to take effect before the promotion{(view.Sync.Failure.Length > 0 ? $": {view.Sync.Failure}" : "")}");
+                $"waiting for synchronous_standby_names to take effect before the promotion{(view.Memory.Sync.Failure.Length > 0 ? $": {view.Memory.Sync.Failure}" : "")}");
     }
 
     /// <summary>
@@ -46,11 +47,11 @@ internal static class SyncDecisions
     /// </summary>
     internal static Decision? WidenSetAgain(NodeView view, LeaderLease lease)
     {
-        if (view.State.Leadership is not Elected || view.Data is not PresentData data || view.Sync.BeforeAlone is not { } former
+        if (view.State.Leadership is not Elected || view.Data is not PresentData data || view.Memory.Sync.BeforeAlone is not { } former
             || former.Epoch != lease.Epoch) return null;
         if (view.State.Sync is not { Standbys.IsEmpty: true } alone || alone.Leader != view.Self
             || former.Set.Standbys.Any(member => !view.State.Members.ContainsKey(member.Node))) return null;
-        return MayHaveWritten(view.Mark, lease, data) ? null
+        return MayHaveWritten(view.Observed.Directory.PromotionMark, lease, data) ? null
             : Decision.Do(NodeRule.LeaderSyncRestore, $"{view.Self} was not promoted and accepted no commits; restoring the previous synchronous set so that its members can be elected",
                 new Propose(new SetSyncState(lease.Epoch, alone.Version, former.Set.Leader, former.Set.Standbys, former.Set.Quorum)));
     }
@@ -71,7 +72,7 @@ internal static class SyncDecisions
         if (decided is null || !decided.Effects.Any(static effect => effect is RunAction) || !SyncKeeper.IsManaged(view.State)) return decided;
         if (view is not { Server: StandbyServer { IsStreaming: true }, State.Leadership: Led, Data: PresentData data }
             || !view.State.Sync.Contains(view.Self, data.Incarnation)) return decided;
-        return view.Sync.LeavingSinceMs is { } since && view.NowMs - since >= 2 * view.State.Settings.LoopWaitMs
+        return view.Memory.Sync.LeavingSinceMs is { } since && view.NowMs - since >= 2 * view.State.Settings.LoopWaitMs
             ? decided
             : Decision.Wait(NodeRule.SyncLeave, $"{decided.Reason}; first waiting for the primary to remove this member from the synchronous standbys");
     }

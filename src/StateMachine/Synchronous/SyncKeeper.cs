@@ -37,7 +37,7 @@ public static class SyncKeeper
     /// <param name="memory">What was known.</param>
     /// <param name="lookedMs">When the look at PostgreSQL began, CLOCK_BOOTTIME milliseconds.</param>
     /// <param name="contacts">What came of attempts to reach standbys.</param>
-    internal static SyncMemory Observe(NodeView world, SyncMemory memory, long lookedMs, ImmutableArray<Contact> contacts)
+    internal static SyncMemory Observe(NodeObservation world, SyncMemory memory, long lookedMs, ImmutableArray<Contact> contacts)
     {
         ImmutableSortedDictionary<NodeName, long> absent = AbsentSince(world, memory);
         ImmutableSortedDictionary<NodeName, StandbyPulse> pulses = StandbyPulse.Observe(memory.Pulses, world, lookedMs, contacts);
@@ -46,7 +46,7 @@ public static class SyncKeeper
             : memory with { AbsentSince = absent, Pulses = pulses };
     }
 
-    private static ImmutableSortedDictionary<NodeName, long> AbsentSince(NodeView world, SyncMemory memory)
+    private static ImmutableSortedDictionary<NodeName, long> AbsentSince(NodeObservation world, SyncMemory memory)
     {
         ImmutableSortedDictionary<NodeName, long> absent = memory.AbsentSince;
         if (world.Server is not PrimaryServer server || world.State.Sync.Standbys.IsEmpty) return absent.Clear();
@@ -67,10 +67,10 @@ public static class SyncKeeper
     /// <param name="underWay">Commands on their way.</param>
     public static SyncDuty Next(NodeView view, long lookedMs, IReadOnlySet<Command> underWay)
     {
-        SyncMemory memory = view.Sync;
+        SyncMemory memory = view.Memory.Sync;
         SyncDuty wait = new(null, null, memory.Progress);
         if (!IsManaged(view.State)) return wait with { Progress = ProgressOfUpgrade(view) };
-        if (!view.StateIsCurrent || IsHeldUp(view) || view.Names is not { } names || lookedMs <= memory.EndedMs) return wait;
+        if (!view.StateIsCurrent || IsHeldUp(view) || view.Observed.Sync.Names is not { } names || lookedMs <= memory.EndedMs) return wait;
         if (memory.Failure.Length > 0 && view.NowMs - memory.EndedMs < RetryMs) return wait;
         return view.Server switch
         {
@@ -91,10 +91,10 @@ public static class SyncKeeper
     /// after a promotion, when commits wait for new names.
     /// </summary>
     private static bool IsHeldUp(NodeView view) =>
-        view.IsOutdated || (view.RunningAction is { } action && !(action == ActionKind.Follow && view.Server is PrimaryServer));
+        view.Observed.Action.IsOutdated || (view.Observed.Action.Running is { } action && !(action == ActionKind.Follow && view.Server is PrimaryServer));
 
     private static bool Leads(NodeView view) =>
-        view.State.Leadership is Led { Lease: var lease } && lease.Holder == view.Self && view.RenewedEpoch == lease.Epoch
+        view.State.Leadership is Led { Lease: var lease } && lease.Holder == view.Self && view.Memory.Lease.Keeper.RenewedEpoch == lease.Epoch
         && view.Lease is { ByPromises: false } held && held.Epoch == lease.Epoch && held.Permits(view.NowMs);
 
     /// <summary>
@@ -113,7 +113,7 @@ public static class SyncKeeper
         SyncNames? wanted = NamesBeforePromotion(view.State.Settings);
         bool isSet = wanted is null
             ? !names.IsManaged
-            : names.IsManaged && names.InForce == wanted.ToString() && (!wanted.IsBlocked || view.Sync.Proof?.Names == wanted);
+            : names.IsManaged && names.InForce == wanted.ToString() && (!wanted.IsBlocked || view.Memory.Sync.Proof?.Names == wanted);
         return isSet ? null : new(wanted);
     }
 
@@ -127,22 +127,23 @@ public static class SyncKeeper
             // The log first: from then on nothing is promised.
             return sync.Leader is not null ? new(new SetSyncState(epoch, sync.Version, null, [], 0), null, SyncProgress.None)
                 // What is being set is given up: it may wait for the very standby for which commits shall wait no more.
-                : new(null, names.IsManaged && view.Sync.Ordered is not { Names: null } ? new SetNames(null) : null, SyncProgress.None);
+                : new(null, names.IsManaged && view.Memory.Sync.Ordered is not { Names: null } ? new SetNames(null) : null, SyncProgress.None);
         }
         // An operator has started reverted data in pause. The set must keep the complete standbys electable, and a commit here would be discarded later.
         if (view.MissingWal is not null)
         {
-            bool blocks = view.Sync.Ordered is not null || (names.IsManaged && names.InForce == SyncNames.Blocked.ToString());
+            bool blocks = view.Memory.Sync.Ordered is not null || (names.IsManaged && names.InForce == SyncNames.Blocked.ToString());
             return new(null, blocks ? null : new SetNames(SyncNames.Blocked), SyncProgress.None);
         }
         if (sync.Leader != view.Self || (view.Data is PresentData data && sync.LeaderIncarnation != data.Incarnation))
-            return new(new SetSyncState(epoch, sync.Version, view.Self, [], 0), null, view.Sync.Progress);
+            return new(new SetSyncState(epoch, sync.Version, view.Self, [], 0), null, view.Memory.Sync.Progress);
 
-        if (view.Sync.Ordered is { Names: null }) return new(null, null, view.Sync.Progress);
-        ImmutableArray<SyncMember> wanted = SyncPolicy.Choose(view, server, view.Sync.AbsentSince);
+        if (view.Memory.Sync.Ordered is { Names: null }) return new(null, null, view.Memory.Sync.Progress);
+        ImmutableArray<SyncMember> wanted = SyncPolicy.Choose(view, server, view.Memory.Sync.AbsentSince);
         // Names on their way count as set and not proven: what cannot wait for their proof is done meanwhile.
-        SyncNames? ordered = view.Sync.Ordered?.Names, known = ordered ?? (names.IsManaged ? SyncNames.Parse(names.InForce, view.State.Members.Keys) : null);
-        NamesProof? proof = view.Sync.Proof is { } held && held.Names == known && ordered is null ? held : null;
+        SyncNames? ordered = view.Memory.Sync.Ordered?.Names, known = ordered
+            ?? (names.IsManaged ? SyncNames.Parse(names.InForce, view.State.Members.Keys) : null);
+        NamesProof? proof = view.Memory.Sync.Proof is { } held && held.Names == known && ordered is null ? held : null;
         SyncStep? step = SyncPlan.Next(new()
         {
             Members = sync.Standbys,
@@ -165,7 +166,7 @@ public static class SyncKeeper
                 new SetSyncState(epoch, sync.Version, view.Self, change.Standbys, change.Quorum) { Departures = Departures(view, server, change.Standbys) },
                 null, progress),
             // A change of the set that was sent may still be accepted, and these names were chosen without it: a set of a new version rules it out.
-            ChangeNames when view.Sync.ProposedAt == sync.Version =>
+            ChangeNames when view.Memory.Sync.ProposedAt == sync.Version =>
                 new(new SetSyncState(epoch, sync.Version, view.Self, sync.Standbys, sync.Quorum), null, progress),
             ChangeNames change when change.Names != ordered => new(null, new SetNames(change.Names), progress),
             _ => new(null, null, progress),
@@ -184,22 +185,22 @@ public static class SyncKeeper
     private static SyncProgress ProgressOfUpgrade(NodeView view) =>
         view.State.Leader != view.Self || view.State.Settings.SynchronousMode == SynchronousMode.Off ? SyncProgress.None
         : new(view.State.Settings.SynchronousNodeCount, 0, "all agents to be upgraded to a version with synchronous mode; until then replication is asynchronous",
-            view.Sync.Progress.DegradedSinceMs ?? view.NowMs, null);
+            view.Memory.Sync.Progress.DegradedSinceMs ?? view.NowMs, null);
 
     private static SyncProgress ProgressOf(NodeView view, PrimaryServer server, SyncStep? step, ImmutableArray<SyncMember> wanted)
     {
         SyncState sync = view.State.Sync;
-        SyncProgress before = view.Sync.Progress;
+        SyncProgress before = view.Memory.Sync.Progress;
         DynamicConfiguration settings = view.State.Settings;
         int confirmed = Math.Max(0, sync.Standbys.Length - sync.Quorum);
         string waiting = step switch
         {
-            null => string.Join(", ", sync.Standbys.Where(member => view.Sync.Pulses.GetValueOrDefault(member.Node) is { IsSilent: true })
+            null => string.Join(", ", sync.Standbys.Where(member => view.Memory.Sync.Pulses.GetValueOrDefault(member.Node) is { IsSilent: true })
                 .Select(static member => $"{member.Node} to confirm the WAL that was sent to it")),
             ChangeMembers => "the Raft log to record the synchronous set",
             ChangeNames =>
-                view.Sync.Failure.Length > 0
-                    ? $"PostgreSQL to apply synchronous_standby_names: {view.Sync.Failure}"
+                view.Memory.Sync.Failure.Length > 0
+                    ? $"PostgreSQL to apply synchronous_standby_names: {view.Memory.Sync.Failure}"
                     : "PostgreSQL to apply synchronous_standby_names",
             AwaitStandbys { For.IsEmpty: false } await => $"{string.Join(", ", await.For)} to catch up with the primary",
             _ => "an eligible synchronous standby; commits are blocked until then, because synchronous_mode_strict is on",
@@ -207,7 +208,7 @@ public static class SyncKeeper
         // The set in the log stays as it is then: it says who may lead, and not that anybody is there.
         bool isAlone = settings.SynchronousModeStrict && wanted.IsEmpty;
         // A standby whose agent is gone may confirm commits all the same.
-        bool isBlocked = isAlone && !PledgeRules.CanAcknowledge(view.Names, server);
+        bool isBlocked = isAlone && !PledgeRules.CanAcknowledge(view.Observed.Sync.Names, server);
         return new(settings.SynchronousNodeCount, confirmed, waiting,
             confirmed >= settings.SynchronousNodeCount && !isAlone ? null : before.DegradedSinceMs ?? view.NowMs,
             isBlocked ? before.BlockedSinceMs ?? view.NowMs : null)
@@ -226,7 +227,7 @@ public static class SyncKeeper
         bool isBlocked = WhyBlocked(progress, view.Server, view.NowMs) is not null;
         if (led.BlockedSinceUnixMs is null) return isBlocked ? new(led.Lease.Epoch, true) : null;
         // By what PostgreSQL shows, not by the progress: after a restart that gives a standby which is not there some seconds to come.
-        return !isBlocked && view is { Names: { } names, Server: PrimaryServer server }
+        return !isBlocked && view is { Observed.Sync.Names: { } names, Server: PrimaryServer server }
             && PledgeRules.CanAcknowledge(names, StandbyPulse.WithoutLost(view, server))
             ? new(led.Lease.Epoch, false)
             : null;

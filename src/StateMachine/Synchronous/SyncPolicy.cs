@@ -38,7 +38,7 @@ public static class SyncPolicy
         if (view.State.Members.GetValueOrDefault(standby.Node) is not { } member) return SyncReason.Removed;
         if (member.Report.Incarnation != standby.Incarnation) return SyncReason.OtherData;
         Dictionary<NodeName, SyncReason> passedOver = [];
-        Choose(view, server, view.Sync.AbsentSince, passedOver);
+        Choose(view, server, view.Memory.Sync.AbsentSince, passedOver);
         return passedOver.GetValueOrDefault(standby.Node, SyncReason.NotAwaited);
     }
 
@@ -79,7 +79,7 @@ public static class SyncPolicy
                 Drop(SyncReason.Stalled, one => one.Doubt >= least && !(settings.SynchronousMode == SynchronousMode.Quorum && one.IsMember));
         }
         // Under load another standby is ahead at every look. A choice that followed the positions would never be proven.
-        SyncNames named = view.Sync.Ordered?.Names ?? view.Sync.Proof?.Names ?? SyncNames.None;
+        SyncNames named = view.Memory.Sync.Ordered?.Names ?? view.Memory.Sync.Proof?.Names ?? SyncNames.None;
         able.Sort((left, right) =>
         {
             int order = MayLead(right.Member).CompareTo(MayLead(left.Member));
@@ -111,7 +111,7 @@ public static class SyncPolicy
         bool isMember = view.State.Sync.Contains(member.Name, member.Report.Incarnation);
         if (ServerFacts.RowOf(server, member.Name) is { IsStreaming: true } row)
         {
-            int doubt = view.Sync.Pulses.GetValueOrDefault(member.Name)?.DoubtAt(view.NowMs) ?? 0;
+            int doubt = view.Memory.Sync.Pulses.GetValueOrDefault(member.Name)?.DoubtAt(view.NowMs) ?? 0;
             // Commits do not begin to wait for who confirms nothing.
             return isMember || doubt < StandbyPulse.Silent ? new(member, MemberTags.Of(member.Report), isMember, PositionOf(row, settings), doubt) : null;
         }
@@ -140,7 +140,7 @@ public static class SyncPolicy
     }
 
     private static SyncReason WhyNotHeard(NodeView view, PrimaryServer server, NodeName name) =>
-        view.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled
+        view.Memory.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled
         : server.Standbys.Count(row => ApplicationNames.Matches(name, row.ApplicationName)) > 1 ? SyncReason.AmbiguousName
         : SyncReason.Disconnected;
 

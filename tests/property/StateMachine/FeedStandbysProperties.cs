@@ -60,7 +60,7 @@ public sealed class FeedStandbysProperties
             ImmutableArray<ReplicationSlot> slots = [.. Names.Select(
                 name => new ReplicationSlot(name, true, null, null, connected[name], new Lsn(at[name]), null, "reserved"))];
             watch = watch.Observe(slots, nowMs);
-            awaited = FeedStandbys.Of(View(state, slots, end, nowMs), watch, awaited);
+            awaited = FeedStandbys.Of(View(state, slots, end, nowMs).Observed, watch, awaited);
             consumed = Math.Max(consumed, awaited.Select(name => at[name]).Append(end).Min());
         }
     }
@@ -84,10 +84,8 @@ public sealed class FeedStandbysProperties
     }
 
     private static NodeView View(ClusterState state, ImmutableArray<ReplicationSlot> slots, ulong end, long nowMs) =>
-        NodeViews.Of(state, Self, new PrimaryServer(new(1), new(end), new(1), new(900), []), nowMs: nowMs) with
-        {
-            MayBeWritable = true,
-            Report = new() { ServerVersion = 170002 },
-            Slots = slots,
-        };
+        NodeViews.Of(state, Self, new PrimaryServer(new(1), new(end), new(1), new(900), []), nowMs: nowMs)
+            .WithMayBeWritable(true)
+            .WithReport(new() { ServerVersion = 170002 })
+            .WithSlots(slots);
 }

@@ -41,22 +41,23 @@ public sealed class SlotPlanProperties
             Members = state.Members.SetItems(state.Members.Values.Where(_ => random.Next(4) == 0).Select(static member =>
                 KeyValuePair.Create(member.Name, member with { Presence = MemberPresence.Silent, IsSlotReleased = true }))),
         };
-        NodeView first = View(state, state.Members.Keys.ElementAt(random.Next(state.Members.Count)), Slots(random)) with
-        { Report = new() { ServerVersion = random.Next(2) == 0 ? 150_008 : 170_002 } };
-        NodeView second = first with { Slots = Run(first) };
-        NodeView left = second with { Slots = Run(second) };
+        NodeView first = View(state, state.Members.Keys.ElementAt(random.Next(state.Members.Count)), Slots(random))
+            .WithReport(new() { ServerVersion = random.Next(2) == 0 ? 150_008 : 170_002 });
+        NodeView second = first.WithSlots(Run(first));
+        NodeView left = second.WithSlots(Run(second));
         CheckDropped(first, left);
         Assert.DoesNotContain(SlotPlan.Of(left), static duty => duty.Step != SlotStep.Keep);
         if (state.Settings.Pause || state.Leadership is not Led led || led.Lease.Holder == first.Self && first.Server is not PrimaryServer) return;
-        foreach (ReplicationSlot slot in left.Slots.Where(slot => slot.IsPhysical && !slot.Active && !IsIgnored(state, slot))) CheckLeft(left, slot);
+        foreach (ReplicationSlot slot in left.Observed.Slots.All.Where(slot => slot.IsPhysical && !slot.Active && !IsIgnored(state, slot)))
+            CheckLeft(left, slot);
     }
 
     /// <summary>Never dropped: what is in use or ignored, and in pause anything.</summary>
     private static void CheckDropped(NodeView first, NodeView left)
     {
-        foreach (ReplicationSlot slot in first.Slots)
+        foreach (ReplicationSlot slot in first.Observed.Slots.All)
         {
-            bool survives = left.Slots.Any(
+            bool survives = left.Observed.Slots.All.Any(
                 now => ReferenceEquals(now, slot)
                     || now.Name == slot.Name && now.RestartLsn >= slot.RestartLsn
                         && (now.Xmin == slot.Xmin || now.Xmin is null && now.RestartLsn == slot.RestartLsn && !first.State.Settings.Pause));
@@ -101,13 +102,13 @@ public sealed class SlotPlanProperties
         ServerView server = state.Leader == self
             ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
             : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), null, true, []);
-        return NodeViews.Of(state, self, server, nowMs: 1) with { Slots = slots };
+        return NodeViews.Of(state, self, server, nowMs: 1).WithSlots(slots);
     }
 
     /// <summary>What PostgreSQL does with the plan: a new slot begins at the last checkpoint.</summary>
     private static ImmutableArray<ReplicationSlot> Run(NodeView view)
     {
-        Dictionary<string, ReplicationSlot> slots = view.Slots.ToDictionary(static slot => slot.Name);
+        Dictionary<string, ReplicationSlot> slots = view.Observed.Slots.All.ToDictionary(static slot => slot.Name);
         foreach (SlotDuty duty in SlotPlan.Of(view))
         {
             if (duty.Step is SlotStep.Drop or SlotStep.Renew)

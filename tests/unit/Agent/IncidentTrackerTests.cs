@@ -11,11 +11,9 @@ public sealed class IncidentTrackerTests
     private readonly TestCluster cluster = TestCluster.LedWith("{}", "a", "b").Upgraded();
     private readonly IncidentTracker tracker = new();
 
-    private string? At(int seconds, MemberProblem? problem) => tracker.Next(cluster.View(new("b"), new ServerStopped()) with
-    {
-        NowMs = seconds * 1000L,
-        Report = new() { Problems = ProblemList.Of(problem) },
-    });
+    private string? At(int seconds, MemberProblem? problem) => tracker.Next(cluster.View(new("b"), new ServerStopped())
+        .WithNowMs(seconds * 1000L)
+        .WithReport(new() { Problems = ProblemList.Of(problem) }));
 
     [Fact]
     public void A_problem_is_logged_once_when_it_has_lasted_ten_seconds()

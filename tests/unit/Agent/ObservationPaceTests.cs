@@ -19,8 +19,8 @@ public sealed class ObservationPaceTests
         Assert.False(ObservationPace.IsSteady(waits, stopped, 1_000));
         Assert.True(ObservationPace.IsSteady(waits, stopped, 10_000));
         // What is done to it ends soon, and so does a start.
-        Assert.False(ObservationPace.IsSteady(waits, stopped with { RunningAction = ActionKind.StartStandby }, 10_000));
-        Assert.False(ObservationPace.IsSteady(waits, stopped with { Server = new ServerStarting(0) }, 10_000));
+        Assert.False(ObservationPace.IsSteady(waits, stopped.WithRunningAction(ActionKind.StartStandby), 10_000));
+        Assert.False(ObservationPace.IsSteady(waits, stopped.WithServer(new ServerStarting(0)), 10_000));
     }
 
     /// <summary>It may have the WAL of hours to apply.</summary>
@@ -32,12 +32,10 @@ public sealed class ObservationPaceTests
         cluster.Accept(cluster.Stand("b", 500_000_000));
         cluster.Renew(500_000_000);
         var standby = new StandbyServer(new(1), new(500_000_000), new(1000), null, false, []);
-        NodeView applies = TestCluster.Marked(cluster.View(new("b"), standby)) with
-        {
-            Lease = new(cluster.Lease.Epoch, 200_000, false),
-            RenewedEpoch = cluster.Lease.Epoch,
-            ReplayedAtMs = 99_900,
-        };
+        NodeView applies = TestCluster.Marked(cluster.View(new("b"), standby))
+            .WithLease(new(cluster.Lease.Epoch, 200_000, false))
+            .WithRenewedEpoch(cluster.Lease.Epoch)
+            .WithReplayedAtMs(99_900);
         Decision waits = NodeDecisions.Decide(applies);
         Assert.Equal("leader.apply-first", waits.Rule);
         Assert.False(ObservationPace.IsSteady(waits, applies, 1_000));

@@ -32,12 +32,12 @@ public sealed class SiteViewTests
         InstanceStatus cutOff = streams with { Receiver = null };
         NodeView view = cluster.View(A);
         var seen = new RemoteSight(TestCluster.SystemIdentifier, new(3), new(here + 5000), [], true, cluster.Lease.Epoch, view.NowMs - 100);
-        Assert.Equal(new SiteView("", new(3), 5000), SiteView.Of(view with { Remote = seen }, cutOff));
+        Assert.Equal(new SiteView("", new(3), 5000), SiteView.Of(view.WithRemote(seen), cutOff));
         // What it had from the archive since it streamed last counts too.
-        Assert.Equal(3000, SiteView.Of(view with { Remote = seen }, cutOff with { ReplayLsn = new(here + 2000) })!.LagBytes);
+        Assert.Equal(3000, SiteView.Of(view.WithRemote(seen), cutOff with { ReplayLsn = new(here + 2000) })!.LagBytes);
         var nobody = new SiteView("", TimelineId.Unknown, null);
         Assert.Equal(nobody, SiteView.Of(view, cutOff));
-        Assert.Equal(nobody, SiteView.Of(view with { Remote = seen with { SeenMs = view.NowMs - 60_000 } }, cutOff));
-        Assert.Equal(nobody, SiteView.Of(view with { Remote = seen with { SystemIdentifier = 1 } }, cutOff));
+        Assert.Equal(nobody, SiteView.Of(view.WithRemote(seen with { SeenMs = view.NowMs - 60_000 }), cutOff));
+        Assert.Equal(nobody, SiteView.Of(view.WithRemote(seen with { SystemIdentifier = 1 }), cutOff));
     }
 }

@@ -19,7 +19,7 @@ public sealed class ActionAttemptsTests
         results.Aggregate(ActionAttempts.None, static (attempts, result) => attempts.Observe(result));
 
     private static NodeView View(TestCluster cluster, NodeName self, DataView data, ServerView server) =>
-        cluster.View(self, server, data) with { NowMs = 1_000_000 };
+        cluster.View(self, server, data).WithNowMs(1_000_000);
 
     private static PresentData Standby => new(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, true, new(1000));
 
@@ -77,7 +77,7 @@ public sealed class ActionAttemptsTests
     public void A_cluster_that_nobody_may_create_is_trouble_that_people_hear_of()
     {
         NodeView view = View(TestCluster.Registered("a"), A, new NoData(), new ServerStopped());
-        Decision decision = NodeDecisions.Decide(view with { Traits = view.Traits with { FailoverPriority = 0 } });
+        Decision decision = NodeDecisions.Decide(view.WithTraits(view.Traits with { FailoverPriority = 0 }));
         Assert.Equal("init.nofailover", decision.Rule);
         Assert.True(decision.IsTrouble);
     }
@@ -88,16 +88,15 @@ public sealed class ActionAttemptsTests
         TestCluster cluster = TestCluster.Registered("a", "b");
         ActionAttempts thrice = After(Ended(ActionKind.Initialize, false, 999_000 - 2), Ended(ActionKind.Initialize, false, 999_000 - 1),
             Ended(ActionKind.Initialize, false, 999_000, "", "post_init failed"));
-        NodeView view = View(cluster, A, new NoData(), new ServerStopped()) with
-        { Attempts = thrice, LastAction = Ended(ActionKind.Initialize, false, 999_000) };
+        NodeView view = View(cluster, A, new NoData(), new ServerStopped()).WithAttempts(thrice).WithLastAction(Ended(ActionKind.Initialize, false, 999_000));
         Decision decision = NodeDecisions.Decide(view);
         Assert.Equal("init.failed", decision.Rule);
         Assert.Empty(decision.Effects);
         Assert.Contains("post_init failed", decision.Reason);
         Assert.Contains("post_init failed", NodeFailures.WhatFails(view));
         long pause = ActionAttempts.PauseMs(ActionKind.Initialize, 3, cluster.State.Settings.LoopWaitMs);
-        Assert.Equal("init.failed", NodeDecisions.Decide(view with { NowMs = 999_000 + pause - 1 }).Rule);
-        Assert.Equal("init.claim", NodeDecisions.Decide(view with { NowMs = 999_000 + pause }).Rule);
+        Assert.Equal("init.failed", NodeDecisions.Decide(view.WithNowMs(999_000 + pause - 1)).Rule);
+        Assert.Equal("init.claim", NodeDecisions.Decide(view.WithNowMs(999_000 + pause)).Rule);
     }
 
     [Fact]
@@ -108,12 +107,12 @@ public sealed class ActionAttemptsTests
         ActionAttempts attempts = After(Ended(ActionKind.Clone, false, 990_000, here), Ended(ActionKind.RemoveData, true, 990_001),
             Ended(ActionKind.Clone, false, 999_999, here, "no space left"),
             Ended(ActionKind.RemoveData, true, 1_000_000));
-        NodeView view = View(cluster, B, new NoData(), new ServerStopped()) with
-        { Attempts = attempts, LastAction = Ended(ActionKind.RemoveData, true, 1_000_000) };
+        NodeView view = View(cluster, B, new NoData(), new ServerStopped()).WithAttempts(attempts)
+            .WithLastAction(Ended(ActionKind.RemoveData, true, 1_000_000));
         Assert.Equal("follow.clone-failed", NodeDecisions.Decide(view).Rule);
         Assert.Contains("no space left", NodeDecisions.Decide(view).Reason);
         ActionAttempts elsewhere = After(Ended(ActionKind.Clone, false, 999_999, "epoch 1.1"));
-        Assert.Equal("follow.clone", NodeDecisions.Decide(view with { Attempts = elsewhere }).Rule);
+        Assert.Equal("follow.clone", NodeDecisions.Decide(view.WithAttempts(elsewhere)).Rule);
     }
 
     [Fact]
@@ -122,7 +121,7 @@ public sealed class ActionAttemptsTests
         TestCluster cluster = TestCluster.Registered("a", "b");
         NodeView view = View(cluster, A, new UnfinishedData(UnfinishedWork.Initialization), new ServerStopped());
         Assert.NotEmpty(NodeDecisions.Decide(view).Effects);
-        Decision later = NodeDecisions.Decide(view with { Attempts = After(Ended(ActionKind.RemoveData, false, 999_500, "", "EBUSY")) });
+        Decision later = NodeDecisions.Decide(view.WithAttempts(After(Ended(ActionKind.RemoveData, false, 999_500, "", "EBUSY"))));
         Assert.Empty(later.Effects);
         Assert.Contains("EBUSY", later.Reason);
     }
@@ -133,8 +132,8 @@ public sealed class ActionAttemptsTests
         TestCluster cluster = TestCluster.Led("a", "b");
         string here = ActionContexts.ContextOf(cluster.State);
         ActionResult[] starts = [.. Enumerable.Range(0, 5).Select(i => Ended(ActionKind.StartStandby, true, 999_990 + i, here))];
-        NodeView view = View(cluster, B, Standby, new ServerStopped()) with { Attempts = After(starts), LastAction = starts[^1] };
+        NodeView view = View(cluster, B, Standby, new ServerStopped()).WithAttempts(After(starts)).WithLastAction(starts[^1]);
         Assert.Equal("follow.start-failed", NodeDecisions.Decide(view).Rule);
-        Assert.Equal("follow.start", NodeDecisions.Decide(view with { Attempts = After(starts[0]) }).Rule);
+        Assert.Equal("follow.start", NodeDecisions.Decide(view.WithAttempts(After(starts[0]))).Rule);
     }
 }

@@ -26,9 +26,9 @@ public sealed class AddressRulesTests
         Assert.Equal(new(AddressDuty.Hold, cluster.Lease.Epoch), Decide(view));
         // Started again in its place, or silent: the lease says where clients belong.
         var crashed = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000));
-        Assert.Equal(AddressDuty.Hold, Decide(view with { Server = new ServerStopped(), Data = crashed }).Duty);
+        Assert.Equal(AddressDuty.Hold, Decide(view.WithServer(new ServerStopped()).WithData(crashed)).Duty);
         Assert.Equal(AddressDuty.LetGo, Decide(cluster.View(B, Primary)).Duty);
-        Assert.Equal(AddressDuty.LetGo, Decide(view with { Server = new StandbyServer(new(1), new(1000), new(1000), null, false, []) }).Duty);
+        Assert.Equal(AddressDuty.LetGo, Decide(view.WithServer(new StandbyServer(new(1), new(1000), new(1000), null, false, []))).Duty);
     }
 
     [Fact]
@@ -47,7 +47,7 @@ public sealed class AddressRulesTests
     [Fact]
     public void An_agent_that_does_not_know_yet_leaves_them_to_the_guard()
     {
-        Assert.Equal(AddressDuty.Keep, Decide(cluster.View(A, Primary) with { StateIsCurrent = false }).Duty);
+        Assert.Equal(AddressDuty.Keep, Decide(cluster.View(A, Primary).WithStateIsCurrent(false)).Duty);
         Assert.Equal(AddressDuty.Keep, Decide(cluster.View(A, Primary)).Duty);
     }
 
@@ -87,14 +87,12 @@ public sealed class AddressRulesTests
 
         cluster.Promote(2, 1, 1000);
         long freeAtMs = 50_000 + former.TtlMs;
-        NodeView view = cluster.View(B, new PrimaryServer(new(2), new(1100), new(2), new(1000), [])) with
-        {
-            FormerLeaseAtMs = timers.Observe(cluster.State, 53_000).FormerLeaseAtMs,
-            NowMs = freeAtMs - 1,
-        };
+        NodeView view = cluster.View(B, new PrimaryServer(new(2), new(1100), new(2), new(1000), []))
+            .WithFormerLeaseAtMs(timers.Observe(cluster.State, 53_000).FormerLeaseAtMs)
+            .WithNowMs(freeAtMs - 1);
         view = TestCluster.Holding(view);
         Assert.Equal(new(AddressDuty.Keep) { FreeAtMs = freeAtMs }, Decide(view));
-        Assert.Equal(AddressDuty.Hold, Decide(TestCluster.Holding(view with { NowMs = freeAtMs })).Duty);
+        Assert.Equal(AddressDuty.Hold, Decide(TestCluster.Holding(view.WithNowMs(freeAtMs))).Duty);
 
         // Its successor waits for the same lease.
         cluster.Expire();

@@ -101,18 +101,7 @@ public sealed class AdoptionOrderTests
     private static Decision Decide(TestCluster cluster, NodeName self, bool isStandby)
     {
         MemberReport report = cluster.State.Members[self].Report;
-        return NodeDecisions.Decide(new()
-        {
-            Self = self,
-            NowMs = 2_000,
-            UnixNowMs = 0,
-            State = cluster.State,
-            StateIsCurrent = true,
-            Data = new PresentData(report.Incarnation, report.SystemIdentifier, report.Timeline, isStandby, true, new(1_000)),
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            Traits = new(),
-            Report = report,
-        });
+        return NodeDecisions.Decide(NodeViews.Of(cluster.State, self, new ServerStopped(),
+            new PresentData(report.Incarnation, report.SystemIdentifier, report.Timeline, isStandby, true, new(1_000)), 2_000).WithReport(report));
     }
 }

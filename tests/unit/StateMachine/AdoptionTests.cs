@@ -24,17 +24,15 @@ public sealed class AdoptionTests
         return ((Initializing)cluster.State.Leadership).Claim;
     }
 
-    private NodeView View(ServerView server, LeaseKeeper? keeper = null, long nowMs = 1_000) => cluster.View(Self, server) with
-    {
-        NowMs = nowMs,
-        Lease = keeper?.Held,
-        RenewedEpoch = keeper?.RenewedEpoch ?? default,
-        Data = new PresentData(new(1), TestCluster.SystemIdentifier, new(1), server is StandbyServer, false, new(500)),
-        IsManaged = true,
-        MayBeWritable = keeper is not null,
-        Report = new(),
-        BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3}""",
-    };
+    private NodeView View(ServerView server, LeaseKeeper? keeper = null, long nowMs = 1_000) => cluster.View(Self, server)
+        .WithNowMs(nowMs)
+        .WithLease(keeper?.Held)
+        .WithRenewedEpoch(keeper?.RenewedEpoch ?? default)
+        .WithData(new PresentData(new(1), TestCluster.SystemIdentifier, new(1), server is StandbyServer, false, new(500)))
+        .WithIsManaged(true)
+        .WithMayBeWritable(keeper is not null)
+        .WithReport(new())
+        .WithBootstrapConfigJson("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""");
 
     private ProposeAdoption Proposed() => Assert.IsType<ProposeAdoption>(Assert.Single(NodeDecisions.Decide(View(Primary)).Effects));
 
@@ -58,11 +56,11 @@ public sealed class AdoptionTests
         foreach (Action step in new Action[] { static () => { }, () => Claimed() })
         {
             step();
-            Assert.DoesNotContain(NodeDecisions.Decide(View(Primary) with { MayBeWritable = true }).Effects, effect => effect is Fence);
+            Assert.DoesNotContain(NodeDecisions.Decide(View(Primary).WithMayBeWritable(true)).Effects, effect => effect is Fence);
         }
-        Decision ends = NodeDecisions.Decide(View(Primary) with { ShutdownRequested = true });
+        Decision ends = NodeDecisions.Decide(View(Primary).WithShutdownRequested(true));
         Assert.Equal(new EndAgent(false), Assert.Single(ends.Effects));
-        ends = NodeDecisions.Decide(View(Primary) with { ShutdownRequested = true, StateIsCurrent = false });
+        ends = NodeDecisions.Decide(View(Primary).WithShutdownRequested(true).WithStateIsCurrent(false));
         Assert.Equal(new EndAgent(false), Assert.Single(ends.Effects));
     }
 
@@ -72,8 +70,8 @@ public sealed class AdoptionTests
     [InlineData(false)]
     public void A_standby_that_people_run_goes_on_when_the_agent_ends_before_the_cluster_exists(bool isCurrent)
     {
-        NodeView ending = View(new StandbyServer(new(1), default, default, null, false, [])) with { ShutdownRequested = true, StateIsCurrent = isCurrent };
-        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(ending with { IsManaged = false }).Effects));
+        NodeView ending = View(new StandbyServer(new(1), default, default, null, false, [])).WithShutdownRequested(true).WithStateIsCurrent(isCurrent);
+        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(ending.WithIsManaged(false)).Effects));
         Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(ending).Effects));
     }
 
@@ -81,7 +79,7 @@ public sealed class AdoptionTests
     public void A_configuration_that_would_be_refused_is_not_proposed()
     {
         InitializationClaim claim = Claimed();
-        Decision decision = NodeDecisions.Decide(View(Primary) with { BootstrapConfigJson = """{"ttl":-1}""" });
+        Decision decision = NodeDecisions.Decide(View(Primary).WithBootstrapConfigJson("""{"ttl":-1}"""));
         Assert.Equal(claim.ClaimIndex, Assert.IsType<AbandonInitialization>(Assert.IsType<Propose>(Assert.Single(decision.Effects)).Command).ClaimIndex);
     }
 
@@ -89,7 +87,7 @@ public sealed class AdoptionTests
     public void An_instance_that_cannot_be_guarded_is_not_adopted_and_not_touched()
     {
         Claimed();
-        Decision decision = NodeDecisions.Decide(View(Primary, nowMs: 100_000) with { GuardMissingSinceMs = 1_000, GuardProblem = "it does not start" });
+        Decision decision = NodeDecisions.Decide(View(Primary, nowMs: 100_000).WithGuardMissingSinceMs(1_000).WithGuardProblem("it does not start"));
         Assert.Equal("init.unprotected", decision.Rule);
         Assert.Empty(decision.Effects);
     }
@@ -98,7 +96,7 @@ public sealed class AdoptionTests
     public void Before_it_is_proposed_the_data_directory_says_whose_it_is()
     {
         Claimed();
-        Decision decision = NodeDecisions.Decide(View(Primary) with { IsManaged = false });
+        Decision decision = NodeDecisions.Decide(View(Primary).WithIsManaged(false));
         Assert.Equal("init.mark", decision.Rule);
         Assert.Empty(decision.Effects);
     }
@@ -121,7 +119,7 @@ public sealed class AdoptionTests
         NodeView elected = View(Primary, keeper, 1_200);
         Assert.Equal("lease.first-renewal", NodeDecisions.Decide(elected).Rule);
         RenewLeader first = Assert.IsType<RenewLeader>(RoutineProposals.Renewal(elected, RoutineMemory.Empty));
-        Assert.Equal("fence.no-lease", NodeDecisions.Decide(elected with { NowMs = 1_000 + TtlMs }).Rule);
+        Assert.Equal("fence.no-lease", NodeDecisions.Decide(elected.WithNowMs(1_000 + TtlMs)).Rule);
 
         keeper = keeper.Capture(renewal, 1_200, first);
         Assert.True(cluster.Do(renewal, first).IsAccepted);
@@ -174,18 +172,18 @@ public sealed class AdoptionTests
         cluster.Accept(new ClaimInitialization(new("b"), 0, false, 2, 30_000));
         long claim = ((Initializing)cluster.State.Leadership).Claim.ClaimIndex;
         cluster.Accept(new CompleteInitialization(claim, new("b"), 77, true, "{}"));
-        NodeView stopped = View(new ServerStopped(), LeaseKeeper.Empty, 1_200) with { MayBeWritable = false };
-        NodeView unused = stopped with { Data = (PresentData)stopped.Data with { IsUnused = true } };
+        NodeView stopped = View(new ServerStopped(), LeaseKeeper.Empty, 1_200).WithMayBeWritable(false);
+        NodeView unused = stopped.WithData((PresentData)stopped.Data with { IsUnused = true });
 
         Decision cleared = NodeDecisions.Decide(unused);
         Assert.Equal("init.superseded", cleared.Rule);
         Assert.Equal((DataTreatment.Remove, null), Permits.Of(Assert.IsType<RunAction>(Assert.Single(cleared.Effects)).Action));
-        Assert.Equal("action.running", NodeDecisions.Decide(unused with { RunningAction = ActionKind.RemoveData }).Rule);
-        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(unused with { ShutdownRequested = true }).Effects));
-        Assert.Empty(NodeDecisions.Decide(unused with { LastAction = new(ActionKind.RemoveData, false, "EBUSY", 1_100, "") }).Effects);
+        Assert.Equal("action.running", NodeDecisions.Decide(unused.WithRunningAction(ActionKind.RemoveData)).Rule);
+        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(unused.WithShutdownRequested(true)).Effects));
+        Assert.Empty(NodeDecisions.Decide(unused.WithLastAction(new(ActionKind.RemoveData, false, "EBUSY", 1_100, ""))).Effects);
 
         Assert.Equal("data.foreign", NodeDecisions.Decide(stopped).Rule);
-        Assert.Equal("data.foreign", NodeDecisions.Decide(unused with { Server = Primary }).Rule);
+        Assert.Equal("data.foreign", NodeDecisions.Decide(unused.WithServer(Primary)).Rule);
     }
 
     [Fact]

@@ -43,11 +43,10 @@ public sealed class ArmingTests
     {
         ArmingView started = Started(Primary, isManaged: true);
         Assert.Equal(ArmingChange.Arm, Arming.Decide(started));
-        Decision decision = NodeDecisions.Decide(new()
-        {
-            Self = Self, NowMs = 1000, UnixNowMs = 0, State = started.State, StateIsCurrent = false, Data = Ours, IsManaged = true, Server = Primary,
-            MayBeWritable = true, Traits = new(), Report = new(),
-        });
+        Decision decision = NodeDecisions.Decide(NodeViews.Of(started.State, Self, Primary, Ours, 1000)
+            .WithStateIsCurrent(false)
+            .WithIsManaged(true)
+            .WithMayBeWritable(true));
         Assert.IsType<Fence>(Assert.Single(decision.Effects));
     }
 
@@ -90,17 +89,15 @@ public sealed class ArmingTests
         Assert.Equal(ArmingChange.Arm, Arming.Decide(byHand with { StateIsCurrent = false }));
         // The holder's: armed as well, and what its lease permits is not fenced.
         var held = new HeldLease(cluster.Lease.Epoch, 0, true);
-        NodeView holder = cluster.View(Other, Primary, Ours) with
-        {
-            NowMs = 1_000_000,
-            StateIsCurrent = false,
-            Lease = held,
-            IsManaged = true,
-            MayBeWritable = true,
-            Report = new(),
-        };
+        NodeView holder = cluster.View(Other, Primary, Ours)
+            .WithNowMs(1_000_000)
+            .WithStateIsCurrent(false)
+            .WithLease(held)
+            .WithIsManaged(true)
+            .WithMayBeWritable(true)
+            .WithReport(new());
         Assert.DoesNotContain(NodeDecisions.Decide(holder).Effects, effect => effect is Fence);
-        Assert.Contains(NodeDecisions.Decide(holder with { Lease = null }).Effects, effect => effect is Fence);
+        Assert.Contains(NodeDecisions.Decide(holder.WithLease(null)).Effects, effect => effect is Fence);
     }
 
     [Fact]

@@ -22,12 +22,10 @@ public sealed class CallbackWatchTests
     private CallbackWatch watch = CallbackWatch.None;
 
     private NodeView View(ServerView server, bool leads) =>
-        cluster.View(A, server, new PresentData(Data("a"), SystemIdentifier, new(1), false, true, new(900))) with
-        {
-            NowMs = NowMs,
-            Lease = leads ? new(cluster.Lease.Epoch, NowMs + 5_000, false) : null,
-            PostmasterStartUnixUs = server is ServerStopped ? 0 : 1,
-        };
+        cluster.View(A, server, new PresentData(Data("a"), SystemIdentifier, new(1), false, true, new(900)))
+            .WithNowMs(NowMs)
+            .WithLease(leads ? new(cluster.Lease.Epoch, NowMs + 5_000, false) : null)
+            .WithPostmasterStartUnixUs(server is ServerStopped ? 0 : 1);
 
     private void See(ServerView server, bool leads = false, Func<NodeView, NodeView>? also = null)
     {
@@ -39,9 +37,9 @@ public sealed class CallbackWatchTests
     private static readonly FenceFacts Fenced = new(new(1, 5), 1, "the lease is over", 8, 1, 2, 0);
 
     private static Func<NodeView, NodeView> After(ActionKind kind, bool succeeded = true) =>
-        view => view with { LastAction = new(kind, succeeded, "", NowMs, "") };
+        view => view.WithLastAction(new(kind, succeeded, "", NowMs, ""));
 
-    private static Func<NodeView, NodeView> Rewinding(long afterMs) => view => view with { RunningAction = ActionKind.Rewind, NowMs = NowMs + afterMs };
+    private static Func<NodeView, NodeView> Rewinding(long afterMs) => view => view.WithRunningAction(ActionKind.Rewind).WithNowMs(NowMs + afterMs);
 
     [Fact]
     public void A_switchover_tells_the_former_primary_of_its_stop_and_then_of_its_new_role()
@@ -82,8 +80,8 @@ public sealed class CallbackWatchTests
     public void What_the_guard_killed_while_no_agent_was_there_is_told_by_the_next_agent()
     {
         See(Stopped);
-        See(Stopped, leads: false, view => view with { Fenced = Fenced, RunningAction = ActionKind.Rewind });
-        See(Stopped, leads: false, view => view with { Fenced = Fenced, RunningAction = ActionKind.Rewind });
+        See(Stopped, leads: false, view => view.WithFenced(Fenced).WithRunningAction(ActionKind.Rewind));
+        See(Stopped, leads: false, view => view.WithFenced(Fenced).WithRunningAction(ActionKind.Rewind));
         See(Replica);
         Assert.Equal(["OnStop Primary", "OnRoleChange Replica"], calls);
     }
@@ -123,7 +121,7 @@ public sealed class CallbackWatchTests
     public void A_restart_is_known_by_the_new_postmaster_and_a_stop_by_its_order()
     {
         See(Replica);
-        See(Replica, leads: false, view => view with { PostmasterStartUnixUs = 2 });
+        See(Replica, leads: false, view => view.WithPostmasterStartUnixUs(2));
         See(Stopped, leads: false, After(ActionKind.Stop));
         See(Replica, leads: false, After(ActionKind.StartStandby));
         Assert.Equal(["OnStart Replica", "OnRestart Replica", "OnStop Replica", "OnStart Replica"], calls);

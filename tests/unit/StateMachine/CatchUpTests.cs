@@ -38,10 +38,10 @@ public sealed class CatchUpTests
         NodeView view = Winner(static stand => stand);
         Assert.Equal(new RunAction(new FollowAction(C)), Assert.Single(NodeDecisions.Decide(view).Effects));
 
-        view = view with { LastAction = new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)) };
+        view = view.WithLastAction(new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)));
         StandbyServer following = Behind with { Upstream = C }, caughtUp = following with { EndOfWal = new(2000) };
-        Assert.Empty(NodeDecisions.Decide(view with { Server = following }).Effects);
-        Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(NodeDecisions.Decide(view with { Server = caughtUp }).Effects));
+        Assert.Empty(NodeDecisions.Decide(view.WithServer(following)).Effects);
+        Assert.Equal(new RunAction(new FollowAction(null)), Assert.Single(NodeDecisions.Decide(view.WithServer(caughtUp)).Effects));
         Assert.Equal("leader.sync-names", NodeDecisions.Decide(view).Rule.Id);
     }
 
@@ -49,14 +49,14 @@ public sealed class CatchUpTests
     public void Winner_that_crashed_during_the_catch_up_and_opens_no_sql_is_detached_before_its_promotion()
     {
         NodeView view = Winner(static stand => stand);
-        view = view with { Server = new ServerStarting(view.NowMs) { Recovery = new() { IsIdle = true, End = new(new(1), new(1500), []) } } };
+        view = view.WithServer(new ServerStarting(view.NowMs) { Recovery = new() { IsIdle = true, End = new(new(1), new(1500), []) } });
         Assert.Equal(new RunAction(new RestartAction(null, null)), Assert.Single(NodeDecisions.Decide(view).Effects));
 
-        Effect next = Assert.Single(NodeDecisions.Decide(view with { IsDetached = true }).Effects);
+        Effect next = Assert.Single(NodeDecisions.Decide(view.WithIsDetached(true)).Effects);
         Assert.IsType<PromoteAction>(Assert.IsType<RunAction>(next).Action);
 
         // Without a catch-up the winner has no upstream, and a restart would only delay the promotion.
-        NodeView plain = Winner(static stand => stand, strict: "false") with { Server = view.Server };
+        NodeView plain = Winner(static stand => stand, strict: "false").WithServer(view.Server);
         Assert.Empty(NodeDecisions.Decide(plain).Effects);
     }
 
@@ -64,11 +64,9 @@ public sealed class CatchUpTests
     public void Winner_that_ended_its_apply_delay_still_replays_its_backlog_first()
     {
         NodeView view = Winner(static stand => stand with { EndOfWal = new(2UL << 32) });
-        view = view with
-        {
-            Server = Behind with { EndOfWal = new(1UL << 32) },
-            LastAction = new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)),
-        };
+        view = view
+            .WithServer(Behind with { EndOfWal = new(1UL << 32) })
+            .WithLastAction(new(ActionKind.Follow, true, "", view.NowMs, ActionContexts.ContextOf(view.State)));
         Assert.Equal("leader.apply-first", NodeDecisions.Decide(view).Rule.Id);
     }
 

@@ -42,13 +42,11 @@ public sealed class ClientHoldTests
     private NodeView View(NodeName self, ServerView server, PoolerWork? work = null, long laterMs = 0, params string[] poolers)
     {
         NodeView view = cluster.View(self, server, new PresentData(Data(self.Value), SystemIdentifier, new(1), server is not PrimaryServer, true, new(1000)));
-        return view with
-        {
-            NowMs = Now + laterMs,
-            Traits = new() { Poolers = poolers.Length == 0 ? [Pooler, Other] : [.. poolers], ResumeTimeoutMs = 15_000 },
-            Poolers = work ?? PoolerWork.None,
-            ClientWatch = ClientWatch.None.Observe(cluster.State, Now),
-        };
+        return view
+            .WithNowMs(Now + laterMs)
+            .WithTraits(new() { Poolers = poolers.Length == 0 ? [Pooler, Other] : [.. poolers], ResumeTimeoutMs = 15_000 })
+            .WithPoolers(work ?? PoolerWork.None)
+            .WithClientWatch(ClientWatch.None.Observe(cluster.State, Now));
     }
 
     private NodeView Primary(PoolerWork? work = null) => Holding(View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []), work));
@@ -128,11 +126,11 @@ public sealed class ClientHoldTests
     public void When_the_log_falls_silent_every_node_lets_them_go_on_by_its_own_clock()
     {
         Hold();
-        NodeView silent = View(C, new StandbyServer(new(1), new(1000), new(1000), A, true, []), null, 14_999) with { StateIsCurrent = false };
+        NodeView silent = View(C, new StandbyServer(new(1), new(1000), new(1000), A, true, []), null, 14_999).WithStateIsCurrent(false);
         Assert.Equal("", Due(silent));
         Assert.Equal(Now + 15_000, ClientRules.NextMs(silent));
-        Assert.Equal($"{Pooler} {Other}", Due(silent with { NowMs = Now + 15_000 }));
-        Assert.Null(ClientRules.NextMs(silent with { NowMs = Now + 15_000 }));
+        Assert.Equal($"{Pooler} {Other}", Due(silent.WithNowMs(Now + 15_000)));
+        Assert.Null(ClientRules.NextMs(silent.WithNowMs(Now + 15_000)));
     }
 
     /// <summary>A load balancer that still believes in the former primary would lead clients to a standby.</summary>
@@ -153,7 +151,7 @@ public sealed class ClientHoldTests
         ClientWatch known = ClientWatch.None.Observe(cluster.State, Now);
         foreach (string pooler in Held.Poolers) cluster.Accept(new ReportResumed(C, Held.Index, pooler));
         known = known.Observe(cluster.State, Now + 500).Observe(cluster.State, Now + 900);
-        NodeView At(NodeName self, long laterMs) => View(self, new ServerStopped(), null, laterMs) with { ClientWatch = known };
+        NodeView At(NodeName self, long laterMs) => View(self, new ServerStopped(), null, laterMs).WithClientWatch(known);
         Expect("switchover.stay-down", At(A, 1_499));
         Assert.Equal(Now + 1_500, ClientRules.NextMs(At(A, 1_499)));
         Assert.NotEqual("switchover.stay-down", NodeDecisions.Decide(At(A, 1_500)).Rule);
@@ -168,7 +166,7 @@ public sealed class ClientHoldTests
         cluster.Accept(new ClearHandover(0, ""));
         long next = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
         Expect("switchover.clients-return", Primary());
-        Expect("switchover.prepare", Primary() with { NowMs = Now + 15_000, Lease = new(cluster.Lease.Epoch, Now + 20_000, false) });
+        Expect("switchover.prepare", Primary().WithNowMs(Now + 15_000).WithLease(new(cluster.Lease.Epoch, Now + 20_000, false)));
         cluster.Accept(new HoldClients(A, next, [Pooler], []));
         Assert.Equal(next, Held.RequestIndex);
     }
@@ -181,18 +179,16 @@ public sealed class ClientHoldTests
         cluster.Accept(new ClearHandover(0, ""));
         cluster.Accept(new ReportResumed(A, Held.Index, Pooler));
         long next = cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null)).Index;
-        NodeView Later() => Primary(new() { PreparedFor = next, Ready = [Pooler] }) with
-        {
-            NowMs = Now + 15_000,
-            Lease = new(cluster.Lease.Epoch, Now + 20_000, false),
-        };
+        NodeView Later() => Primary(new() { PreparedFor = next, Ready = [Pooler] })
+            .WithNowMs(Now + 15_000)
+            .WithLease(new(cluster.Lease.Epoch, Now + 20_000, false));
         NodeView before = Later();
         cluster.Accept(Assert.IsType<Propose>(Assert.Single(Expect("switchover.hold-clients", before).Effects)).Command);
         Assert.Equal($"{Pooler} {Other}", string.Join(' ', Held.Poolers));
         PausePoolers pause = Assert.IsType<PausePoolers>(Assert.Single(Expect("switchover.pause-poolers", Later()).Effects));
         Assert.Equal(Pooler, Assert.Single(pause.Hold.Poolers));
 
-        PoolerWork paused = before.Poolers with { PausedFor = Held.Index };
+        PoolerWork paused = before.Observed.Poolers with { PausedFor = Held.Index };
         Promote();
         NodeView Former(long laterMs) => View(A, new ServerStopped(), paused, laterMs);
         Expect("switchover.stay-down", Former(ClientRules.OthersWaitMs));
@@ -201,7 +197,7 @@ public sealed class ClientHoldTests
         Assert.NotEqual("switchover.stay-down", NodeDecisions.Decide(Former(ClientRules.OthersWaitMs)).Rule);
 
         // One that nobody names any more is nobody's to wait for.
-        NodeView without = before with { Traits = before.Traits with { Poolers = [Pooler] } };
+        NodeView without = before.WithTraits(before.Traits with { Poolers = [Pooler] });
         HoldClients hold = Assert.IsType<HoldClients>(Assert.IsType<Propose>(Assert.Single(Expect("switchover.hold-clients", without).Effects)).Command);
         Assert.Equal(Pooler, Assert.Single(hold.Poolers));
     }

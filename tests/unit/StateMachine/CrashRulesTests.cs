@@ -34,7 +34,7 @@ public sealed class CrashRulesTests
             WalEnd = new(new(1), new(walMib * Mib)),
         };
         NodeView view = TestCluster.Holding(cluster.View(A, new ServerStopped(), data));
-        return NodeDecisions.Decide(view with { LeaseAtMs = view.NowMs - leaseAgeMs, Traits = new() { UsePgRewind = rewinds } }).Rule.Id;
+        return NodeDecisions.Decide(view.WithLeaseAtMs(view.NowMs - leaseAgeMs).WithTraits(new() { UsePgRewind = rewinds })).Rule.Id;
     }
 
     private static string RuleAfterReport(Func<MemberReport, MemberReport> change)

@@ -32,11 +32,11 @@ public sealed class DataPermitTests
     {
         var data = new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(timeline), false, false, new(2000));
         NodeView view = cluster.View(self, null, data);
-        return view with { Traits = traits, ReportedAtMs = view.NowMs };
+        return view.WithTraits(traits).WithReportedAtMs(view.NowMs);
     }
 
     /// <summary>What is done to the files, after the turn has been claimed if one is needed; null when they stay where they are.</summary>
-    private static DataTreatment? Treatment(TestCluster cluster, NodeView view) => NodeDecisions.Decide(view with { State = cluster.State }).Effects switch
+    private static DataTreatment? Treatment(TestCluster cluster, NodeView view) => NodeDecisions.Decide(view.WithState(cluster.State)).Effects switch
     {
         [Propose { Command: ClaimReclone claim }] => cluster.Do(claim).IsAccepted ? Treatment(cluster, view) : null,
         [RunAction { Action: RewindAction rewind }] => rewind.Permit.Treatment,
@@ -69,7 +69,7 @@ public sealed class DataPermitTests
     {
         TestCluster cluster = AfterFailover();
         NodeView view = View(cluster, A, 1, new() { RemoveDataOnRewindFailure = removes, RemoveDataOnDivergedTimelines = true });
-        view = view with { LastAction = new(ActionKind.Rewind, false, "no privilege", view.NowMs, ActionContexts.ContextOf(cluster.State)) };
+        view = view.WithLastAction(new(ActionKind.Rewind, false, "no privilege", view.NowMs, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal(expected, Treatment(cluster, view));
     }
 
@@ -78,7 +78,7 @@ public sealed class DataPermitTests
     {
         TestCluster cluster = AfterFailover();
         NodeTraits traits = new() { RemoveDataOnRewindFailure = true, RemoveDataOnDivergedTimelines = true, ClonesOverData = true };
-        Assert.Equal(DataTreatment.SetAside, Treatment(cluster, View(cluster, A, 1, traits) with { BadRecord = "recovery stops" }));
+        Assert.Equal(DataTreatment.SetAside, Treatment(cluster, View(cluster, A, 1, traits).WithBadRecord("recovery stops")));
     }
 
     [Fact]
@@ -91,7 +91,7 @@ public sealed class DataPermitTests
         Assert.Null(Treatment(cluster, second));
         cluster.Refuse(OutcomeCode.RequestConflict, new ClaimReclone(C, TestCluster.Data("c")));
         // A member that has not heard of its own reports for a while may have lost the turn.
-        Assert.Null(Treatment(cluster, first with { ReportedAtMs = 0 }));
+        Assert.Null(Treatment(cluster, first.WithReportedAtMs(0)));
 
         cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { State = PostgresState.CreatingReplica, Incarnation = default }));
         Assert.Null(Treatment(cluster, second));
@@ -108,7 +108,7 @@ public sealed class DataPermitTests
         TestCluster cluster = AfterFailover();
         NodeView view = View(cluster, A, 1, new() { UsePgRewind = false });
         string? Rule(ulong end) =>
-            NodeDecisions.Decide(view with { Data = (PresentData)view.Data with { ControlLsn = new(500), WalEnd = new(new(1), new(end)) } }).Rule;
+            NodeDecisions.Decide(view.WithData((PresentData)view.Data with { ControlLsn = new(500), WalEnd = new(new(1), new(end)) })).Rule;
         Assert.Equal(("follow.start", "rejoin.diverged"), (Rule(1000), Rule(1008)));
     }
 

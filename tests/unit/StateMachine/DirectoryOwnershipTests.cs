@@ -114,18 +114,16 @@ public sealed class DirectoryOwnershipTests
     [Fact]
     public void What_runs_on_a_taken_directory_is_fenced_and_what_is_begun_cancelled()
     {
-        NodeView view = new TestCluster().View(Self, new StandbyServer(new(1), new(500), new(500), null, false, []), Data) with
-        {
-            NowMs = 1000,
-            StateIsCurrent = false,
-            Report = new(),
-            DirectoryTaken = "taken",
-        };
+        NodeView view = new TestCluster().View(Self, new StandbyServer(new(1), new(500), new(500), null, false, []), Data)
+            .WithNowMs(1000)
+            .WithStateIsCurrent(false)
+            .WithReport(new())
+            .WithDirectoryTaken("taken");
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        view = view with { IsManaged = true };
+        view = view.WithIsManaged(true);
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
-        Assert.Contains(NodeDecisions.Decide(view with { RunningAction = ActionKind.Clone }).Effects, static effect => effect is CancelAction);
-        Assert.DoesNotContain(NodeDecisions.Decide(view with { Server = new ServerStopped(), Data = new UnusableData("taken") }).Effects,
+        Assert.Contains(NodeDecisions.Decide(view.WithRunningAction(ActionKind.Clone)).Effects, static effect => effect is CancelAction);
+        Assert.DoesNotContain(NodeDecisions.Decide(view.WithServer(new ServerStopped()).WithData(new UnusableData("taken"))).Effects,
             static effect => effect is RunAction or Fence);
     }
 }

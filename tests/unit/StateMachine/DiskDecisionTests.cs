@@ -37,7 +37,7 @@ public sealed class DiskDecisionTests
 
     private static NodeView View(TestCluster cluster, string self, DiskView disks, ServerView server, DataView? data = null)
     {
-        NodeView view = cluster.View(new(self), server, data ?? Data) with { NowMs = 200_000, Disks = disks };
+        NodeView view = cluster.View(new(self), server, data ?? Data).WithNowMs(200_000).WithDisks(disks);
         return cluster.State.Leader == view.Self ? TestCluster.Holding(view) : view;
     }
 
@@ -84,7 +84,7 @@ public sealed class DiskDecisionTests
     public void A_holder_that_cannot_read_the_marks_of_its_data_renews_only_while_its_primary_runs()
     {
         static NodeView Unread(TestCluster of, ServerView server) =>
-            View(of, "a", DiskView.Healthy, server) with { AreMarksKnown = false, IsOutdated = true };
+            View(of, "a", DiskView.Healthy, server).WithAreMarksKnown(false).WithIsOutdated(true);
         TestCluster cluster = Led("a", "b", "c");
         Assert.Null(RoutineProposals.Renewal(Unread(cluster, new ServerStopped()), RoutineMemory.Empty));
         Assert.Null(RoutineProposals.Renewal(Unread(cluster, new ServerRemnants(2)), RoutineMemory.Empty));
@@ -130,7 +130,7 @@ public sealed class DiskDecisionTests
         TestCluster cluster = Led("a", "b", "c");
         var standby = new StandbyServer(new(1), new(1000), new(1000), new("a"), true, []);
         NodeView view = View(cluster, "b", FullData, standby, Data with { Incarnation = TestCluster.Data("b"), IsStandby = true });
-        Assert.Equal("follow.steady", RuleOf(view with { FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State) }));
+        Assert.Equal("follow.steady", RuleOf(view.WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State))));
     }
 
     [Fact]

@@ -133,14 +133,14 @@ public sealed class FailsafeTests
         TestCluster cluster = Enabled("a", "b", "c");
         var promise = new FailsafePromise(A, cluster.Lease.Epoch, 11_000);
         cluster.Expire();
-        NodeView view = View(cluster, B) with { Promise = promise, Server = new StandbyServer(new(1), new(1_000), new(1_000), A, true, []) };
+        NodeView view = View(cluster, B).WithPromise(promise).WithServer(new StandbyServer(new(1), new(1_000), new(1_000), A, true, []));
         Assert.Equal("failsafe.promised", NodeDecisions.Decide(view).Rule);
-        Assert.Equal("election.detach", NodeDecisions.Decide(view with { NowMs = 11_000 }).Rule);
+        Assert.Equal("election.detach", NodeDecisions.Decide(view.WithNowMs(11_000)).Rule);
         cluster.Accept(cluster.Stand("b", 1_000));
         cluster.Close();
-        view = View(cluster, B) with { Promise = promise, Server = view.Server };
+        view = View(cluster, B).WithPromise(promise).WithServer(view.Server);
         Assert.Null(RoutineProposals.Renewal(view, RoutineMemory.Empty));
-        Assert.NotNull(RoutineProposals.Renewal(view with { NowMs = 11_000 }, RoutineMemory.Empty));
+        Assert.NotNull(RoutineProposals.Renewal(view.WithNowMs(11_000), RoutineMemory.Empty));
     }
 
     [Fact]
@@ -174,10 +174,10 @@ public sealed class FailsafeTests
         cluster.Accept(new PatchConfig("""{"ttl":15,"loop_wait":3,"retry_timeout":1.5}""", 0));
         long retry = cluster.State.Settings.RetryTimeoutMs;
         RoutineMemory memory = RoutineMemory.Empty with { ProposedEpoch = cluster.Lease.Epoch, RenewedAtMs = 10_000 };
-        NodeView view = View(cluster, A) with { RenewedEpoch = cluster.Lease.Epoch, LeaseAtMs = 9_000 };
-        Assert.Null(RoutineProposals.Renewal(view with { NowMs = 10_000 + retry }, memory));
-        Assert.NotNull(RoutineProposals.Renewal(view with { NowMs = 10_001 + retry }, memory));
-        Assert.Null(RoutineProposals.Renewal(view with { NowMs = 10_001 + retry, LeaseAtMs = 10_005 }, memory));
+        NodeView view = View(cluster, A).WithRenewedEpoch(cluster.Lease.Epoch).WithLeaseAtMs(9_000);
+        Assert.Null(RoutineProposals.Renewal(view.WithNowMs(10_000 + retry), memory));
+        Assert.NotNull(RoutineProposals.Renewal(view.WithNowMs(10_001 + retry), memory));
+        Assert.Null(RoutineProposals.Renewal(view.WithNowMs(10_001 + retry).WithLeaseAtMs(10_005), memory));
     }
 
     [Fact]
@@ -204,9 +204,9 @@ public sealed class FailsafeTests
     public void The_holder_asks_in_the_second_half_of_its_lease_and_then_every_loop_wait()
     {
         NodeView view = Holder(Enabled("a", "b", "c"));
-        Assert.Null(FailsafeRules.Round(view with { NowMs = 1_000 }, FailsafeMemory.Empty));
-        Assert.Null(FailsafeRules.Round(view with { NowMs = 9_600 }, FailsafeMemory.Empty));
-        NodeView extended = view with { Lease = view.Lease! with { ByPromises = true, DeadlineMs = 20_000 } };
+        Assert.Null(FailsafeRules.Round(view.WithNowMs(1_000), FailsafeMemory.Empty));
+        Assert.Null(FailsafeRules.Round(view.WithNowMs(9_600), FailsafeMemory.Empty));
+        NodeView extended = view.WithLease(view.Lease! with { ByPromises = true, DeadlineMs = 20_000 });
         Assert.Null(FailsafeRules.Round(extended, FailsafeMemory.Empty with { AskedAtMs = 4_001 }));
         Assert.NotNull(FailsafeRules.Round(extended, FailsafeMemory.Empty with { AskedAtMs = 4_000 }));
     }
@@ -228,9 +228,9 @@ public sealed class FailsafeTests
         NodeView view = Holder(cluster);
         view = why switch
         {
-            "not-current" => view with { StateIsCurrent = false },
-            "restarted" => view with { RenewedEpoch = default },
-            "given-up" => view with { Released = new(cluster.Lease.Epoch, A, VacancyReason.Shutdown, "", default, null) },
+            "not-current" => view.WithStateIsCurrent(false),
+            "restarted" => view.WithRenewedEpoch(default),
+            "given-up" => view.WithReleased(new(cluster.Lease.Epoch, A, VacancyReason.Shutdown, "", default, null)),
             _ => view,
         };
         Assert.Null(FailsafeRules.Round(view, FailsafeMemory.Empty));
@@ -280,7 +280,7 @@ public sealed class FailsafeTests
         Assert.Contains(new NodeName("c"), wider.Topology.Keys);
         Assert.False(FailsafeRules.Covers(round, A, cluster.State, FailsafeMemory.Empty.Propose(wider)));
         NodeView carried = Holder(cluster);
-        Assert.Null(FailsafeRules.Topology(carried with { Lease = carried.Lease! with { ByPromises = true } }));
+        Assert.Null(FailsafeRules.Topology(carried.WithLease(carried.Lease! with { ByPromises = true })));
         cluster.Accept(wider);
         Assert.False(FailsafeRules.Covers(round, A, cluster.State, FailsafeMemory.Empty));
     }
@@ -316,7 +316,7 @@ public sealed class FailsafeTests
         Assert.NotNull(FailsafePromises.Answer(new(B, member.State, false, null, null), question, 1_000).Promise);
         // The next round comes before the end of what such a promise gives.
         Assert.True(
-            FailsafeRules.RoundDueMs(Holder(cluster) with { Lease = new(cluster.Lease.Epoch, 9_750, false) { ByPromises = true } },
+            FailsafeRules.RoundDueMs(Holder(cluster).WithLease(new(cluster.Lease.Epoch, 9_750, false) { ByPromises = true }),
                 FailsafeMemory.Empty with { AskedAtMs = 1_000 })
             < 1_000 + LeaseTimings.UsableMs(cluster.Lease.TtlMs));
     }
@@ -358,19 +358,17 @@ public sealed class FailsafeTests
         Assert.False(Does<CloseElection>(RaftLeaderDuties.Decide(new("c"), cluster.State, clock, given.UntilMs, started, given)));
         Assert.True(RaftLeaderDuties.NextDueMs(cluster.State, clock, 10_000, started, given) > given.UntilMs);
         Assert.True(Does<CloseElection>(RaftLeaderDuties.Decide(new("c"), cluster.State, clock, given.UntilMs + 5_000, started, given)));
-        NodeView view = View(cluster, B) with { Promise = given, Server = new StandbyServer(new(1), new(1_000), new(1_000), null, false, []) };
+        NodeView view = View(cluster, B).WithPromise(given).WithServer(new StandbyServer(new(1), new(1_000), new(1_000), null, false, []));
         Assert.Equal("failsafe.promised", NodeDecisions.Decide(view).Rule);
-        Assert.Equal("election.stand", NodeDecisions.Decide(view with { NowMs = given.UntilMs, Promise = null }).Rule);
+        Assert.Equal("election.stand", NodeDecisions.Decide(view.WithNowMs(given.UntilMs).WithPromise(null)).Rule);
     }
 
-    private static NodeView Holder(TestCluster cluster) => View(cluster, A) with
-    {
-        NowMs = 6_000,
-        Lease = new(cluster.Lease.Epoch, 9_750, false),
-        RenewedEpoch = cluster.Lease.Epoch,
-        Server = new PrimaryServer(new(1), new(1_000), new(1), new(500), []),
-        MayBeWritable = true,
-    };
+    private static NodeView Holder(TestCluster cluster) => View(cluster, A)
+        .WithNowMs(6_000)
+        .WithLease(new(cluster.Lease.Epoch, 9_750, false))
+        .WithRenewedEpoch(cluster.Lease.Epoch)
+        .WithServer(new PrimaryServer(new(1), new(1_000), new(1), new(500), []))
+        .WithMayBeWritable(true);
 
-    private static NodeView View(TestCluster cluster, NodeName self) => cluster.View(self) with { NowMs = 2_000 };
+    private static NodeView View(TestCluster cluster, NodeName self) => cluster.View(self).WithNowMs(2_000);
 }

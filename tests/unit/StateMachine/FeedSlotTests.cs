@@ -43,22 +43,20 @@ public sealed class FeedSlotTests
     private static ReplicationSlot Standby(string name, bool active = true, ulong at = 9_999_000) =>
         new(name, true, null, null, active, new(at), null, "reserved");
 
-    private static NodeView View(TestCluster cluster, string self, params ReplicationSlot[] slots) => cluster.View(new(self), data: new NoData()) with
-    {
-        NowMs = 1,
-        UnixNowMs = 1,
-        Server = cluster.State.Leader?.Value == self
+    private static NodeView View(TestCluster cluster, string self, params ReplicationSlot[] slots) => cluster.View(new(self), data: new NoData())
+        .WithNowMs(1)
+        .WithUnixNowMs(1)
+        .WithServer(cluster.State.Leader?.Value == self
             ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
-            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []),
-        Report = TestCluster.Report(self) with { ServerVersion = 170002 },
-        Slots = [.. slots],
-    };
+            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []))
+        .WithReport(TestCluster.Report(self) with { ServerVersion = 170002 })
+        .WithSlots([.. slots]);
 
     private static string Feed(NodeView view) =>
         SlotPlan.Of(view).FirstOrDefault(static duty => duty.Name == "feed") is { } duty ? $"{duty.Step} {duty.Rule}" : "";
 
     private static void Renew(TestCluster cluster, NodeView leader) =>
-        cluster.Accept(RoutineProposals.Renewal(leader with { NowMs = 100_000 }, RoutineMemory.Empty)!);
+        cluster.Accept(RoutineProposals.Renewal(leader.WithNowMs(100_000), RoutineMemory.Empty)!);
 
     [Fact]
     public void The_primary_makes_a_logical_slot_and_PostgreSQL_its_copies()
@@ -67,13 +65,13 @@ public sealed class FeedSlotTests
         Assert.Equal("Keep Missing", Feed(View(cluster, "a")));
         Renew(cluster, View(cluster, "a"));
         Assert.Equal("Create Missing", Feed(View(cluster, "a")));
-        Assert.Equal("Keep Missing", Feed(View(cluster, "a") with { StateIsCurrent = false }));
+        Assert.Equal("Keep Missing", Feed(View(cluster, "a").WithStateIsCurrent(false)));
         Assert.Equal("Keep Needed", Feed(View(cluster, "a", Made)));
         Assert.Equal("Keep Missing", Feed(View(cluster, "b")));
         Assert.Equal("Keep Copy", Feed(View(cluster, "b", Made with { IsSynced = true })));
-        Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { FailoverPriority = 0 } }));
-        Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { NoStream = true } }));
-        Assert.Equal("", Feed(View(cluster, "b") with { Traits = new() { NoStream = true } }));
+        Assert.Equal("", Feed(View(cluster, "b").WithTraits(new() { FailoverPriority = 0 })));
+        Assert.Equal("", Feed(View(cluster, "b").WithTraits(new() { NoStream = true })));
+        Assert.Equal("", Feed(View(cluster, "b").WithTraits(new() { NoStream = true })));
     }
 
     [Theory]
@@ -85,11 +83,11 @@ public sealed class FeedSlotTests
         NodeView view = View(Cluster(config), "b", Made with { Name = "mine" });
         Assert.False(view.State.Settings.CopiesLogicalSlots);
         Assert.Equal(SlotRule.Server, SlotPlan.Of(view).Single(static duty => duty.Name == "mine").Rule);
-        Assert.Empty(FeedStandbys.Of(View(Cluster(config), "a", Standby("b")), SlotWatch.None, SlotNames.None));
+        Assert.Empty(FeedStandbys.Of(View(Cluster(config), "a", Standby("b")).Observed, SlotWatch.None, SlotNames.None));
     }
 
     /// <summary>Before version 17, where the agent copies them.</summary>
-    private static NodeView Old(NodeView view) => view with { Report = view.Report with { ServerVersion = 150008 }, PostmasterStartUnixUs = 5 };
+    private static NodeView Old(NodeView view) => view.WithReport(view.Report with { ServerVersion = 150008 }).WithPostmasterStartUnixUs(5);
 
     private static readonly ReplicationSlot Copy = Made with { IsFailover = false, CatalogXmin = 700 };
 
@@ -100,23 +98,23 @@ public sealed class FeedSlotTests
         Renew(cluster, Old(View(cluster, "a")));
         Assert.Equal("Create Missing", Feed(Old(View(cluster, "a"))));
         Assert.Equal("Keep Needed", Feed(Old(View(cluster, "a", Copy))));
-        Assert.Empty(FeedStandbys.Of(Old(View(cluster, "a", Standby("b"))), SlotWatch.None, SlotNames.None));
+        Assert.Empty(FeedStandbys.Of(Old(View(cluster, "a", Standby("b"))).Observed, SlotWatch.None, SlotNames.None));
         Assert.Empty(FeedSlots.Uncopied(Old(View(cluster, "b"))));
         Renew(cluster, Old(View(cluster, "a", Copy)));
         NodeView lacking = Old(View(cluster, "b"));
         Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(lacking)));
         Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(Old(View(cluster, "b", Copy with { WalStatus = "lost" })))));
         Assert.Empty(FeedSlots.Uncopied(View(cluster, "b")));
-        Assert.Empty(FeedSlots.Uncopied(lacking with { Traits = new() { FailoverPriority = 0 } }));
+        Assert.Empty(FeedSlots.Uncopied(lacking.WithTraits(new() { FailoverPriority = 0 })));
 
         Assert.Equal("Keep Followed", Feed(Old(View(cluster, "b", Copy))));
         SlotDuty behind = SlotPlan.Of(Old(View(cluster, "b", Copy with { ConfirmedFlushLsn = new(550) }))).Single(static duty => duty.Name == "feed");
         Assert.Equal((SlotStep.Advance, new Lsn(600)), (behind.Step, behind.Position));
         NodeView late = Old(View(cluster, "b", Copy with { ConfirmedFlushLsn = new(550) }));
-        late = late with { Server = (StandbyServer)late.Server with { ReplayLsn = new(570) } };
+        late = late.WithServer((StandbyServer)late.Server with { ReplayLsn = new(570) });
         Assert.Equal(new Lsn(570), SlotPlan.Of(late).Single(static duty => duty.Name == "feed").Position);
         // Who may not lead any more needs none, and it would keep WAL.
-        Assert.Equal("Drop Former", Feed(Old(View(cluster, "b", Copy)) with { Traits = new() { FailoverPriority = 0 } }));
+        Assert.Equal("Drop Former", Feed(Old(View(cluster, "b", Copy)).WithTraits(new() { FailoverPriority = 0 })));
     }
 
     [Fact]
@@ -124,25 +122,23 @@ public sealed class FeedSlotTests
     {
         TestCluster cluster = Cluster();
         Renew(cluster, Old(View(cluster, "a", Copy)));
-        NodeView lacking = Old(View(cluster, "b")) with
-        {
-            Data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, End),
-            FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
-        };
+        NodeView lacking = Old(View(cluster, "b"))
+            .WithData(new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, End))
+            .WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State));
         Decision decision = NodeDecisions.Decide(lacking);
         Assert.Equal("follow.copy-slots", decision.Rule);
         var copy = Assert.IsType<CopySlotsAction>(Assert.IsType<RunAction>(Assert.Single(decision.Effects)).Action);
         Assert.Equal((A, "feed"), (copy.Leader, Assert.Single(copy.Names)));
-        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking with { Slots = [Copy] }).Rule);
+        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithSlots([Copy])).Rule);
         // One after the other.
-        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(lacking with { Copies = FeedCopies.None.Observe(lacking) }).Rule);
-        NodeView next = lacking with { Self = new("c") };
-        next = next with { Copies = FeedCopies.None.Observe(next) };
-        Assert.Equal("follow.steady", NodeDecisions.Decide(next with { NowMs = 10_000 }).Rule);
-        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(next with { NowMs = 10_001 }).Rule);
-        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking with { LastAction = new(ActionKind.CopySlots, false, "no WAL", 1, "") }).Rule);
+        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(lacking.WithCopies(FeedCopies.None.Observe(lacking.Observed))).Rule);
+        NodeView next = lacking.WithSelf(new("c"));
+        next = next.WithCopies(FeedCopies.None.Observe(next.Observed));
+        Assert.Equal("follow.steady", NodeDecisions.Decide(next.WithNowMs(10_000)).Rule);
+        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(next.WithNowMs(10_001)).Rule);
+        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithLastAction(new(ActionKind.CopySlots, false, "no WAL", 1, ""))).Rule);
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
-        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking with { State = cluster.State }).Rule);
+        Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithState(cluster.State)).Rule);
     }
 
     /// <summary>
@@ -154,10 +150,10 @@ public sealed class FeedSlotTests
         TestCluster cluster = Cluster();
         Renew(cluster, Old(View(cluster, "a", Copy)));
         NodeView view = Old(View(cluster, "b", Copy));
-        FeedCopies copies = FeedCopies.None.Observe(view);
+        FeedCopies copies = FeedCopies.None.Observe(view.Observed);
         Assert.Equal("feed", Assert.Single(copies.Unproven));
-        Assert.Equal(SlotRule.Unproven, SlotPlan.Of(view with { Copies = copies }).Single(static duty => duty.Name == "feed").Rule);
-        Assert.False(SlotPlan.Of(view with { Copies = copies }).Single(static duty => duty.Name == "feed").IsReady);
+        Assert.Equal(SlotRule.Unproven, SlotPlan.Of(view.WithCopies(copies)).Single(static duty => duty.Name == "feed").Rule);
+        Assert.False(SlotPlan.Of(view.WithCopies(copies)).Single(static duty => duty.Name == "feed").IsReady);
 
         copies = Told(null, 650);
         Assert.Single(copies.Unproven);
@@ -166,36 +162,36 @@ public sealed class FeedSlotTests
         Assert.Single(copies.Unproven);
         copies = Told(640, 690);
         Assert.Single(copies.Unproven);
-        copies = copies.Observe(view with { Slots = [Copy with { CatalogXmin = 701 }], Horizons = Horizons(702, 800) });
+        copies = copies.Observe(view.WithSlots([Copy with { CatalogXmin = 701 }]).WithHorizons(Horizons(702, 800)).Observed);
         Assert.Single(copies.Unproven);
-        copies = copies.Observe(view with { Slots = [Copy with { CatalogXmin = 702 }], Horizons = Horizons(702, 800) });
+        copies = copies.Observe(view.WithSlots([Copy with { CatalogXmin = 702 }]).WithHorizons(Horizons(702, 800)).Observed);
         Assert.Empty(copies.Unproven);
-        copies = FeedCopies.None.Observe(view with { Horizons = Horizons(640, 700) });
+        copies = FeedCopies.None.Observe(view.WithHorizons(Horizons(640, 700)).Observed);
         Assert.Empty(copies.Unproven);
-        Assert.True(SlotPlan.Of(view with { Copies = copies }).Single(static duty => duty.Name == "feed").IsReady);
+        Assert.True(SlotPlan.Of(view.WithCopies(copies)).Single(static duty => duty.Name == "feed").IsReady);
 
         // This node may have to lead because its primary is lost. When that one is back it may have dropped what it kept.
-        FeedCopies alone = copies.Observe(Streaming(view, false) with { Horizons = Horizons(640, 700) });
+        FeedCopies alone = copies.Observe(Streaming(view, false).WithHorizons(Horizons(640, 700)).Observed);
         Assert.Empty(alone.Unproven);
-        Assert.Empty(alone.Observe(Streaming(view, false) with { Horizons = Horizons(640, 700) }).Unproven);
-        Assert.Single(alone.Observe(view with { NowMs = 2, Horizons = Horizons(640, 700) }).Unproven);
+        Assert.Empty(alone.Observe(Streaming(view, false).WithHorizons(Horizons(640, 700)).Observed).Unproven);
+        Assert.Single(alone.Observe(view.WithNowMs(2).WithHorizons(Horizons(640, 700)).Observed).Unproven);
 
         // A restart may set a copy back, and what was told before says nothing of it.
-        Assert.Single(copies.Observe(view with { PostmasterStartUnixUs = 6, NowMs = 2, Horizons = Horizons(700, 650) }).Unproven);
+        Assert.Single(copies.Observe(view.WithPostmasterStartUnixUs(6).WithNowMs(2).WithHorizons(Horizons(700, 650)).Observed).Unproven);
         // A promoted standby goes on with what it has.
         NodeView promoted = Old(View(cluster, "a", Copy));
-        Assert.Empty(copies.Observe(promoted).Unproven);
-        Assert.Single(FeedCopies.None.Observe(view).Observe(promoted).Unproven);
-        Assert.Empty(FeedCopies.None.Observe(View(cluster, "b", Copy)).Unproven);
+        Assert.Empty(copies.Observe(promoted.Observed).Unproven);
+        Assert.Single(FeedCopies.None.Observe(view.Observed).Observe(promoted.Observed).Unproven);
+        Assert.Empty(FeedCopies.None.Observe(View(cluster, "b", Copy).Observed).Unproven);
 
         // An agent that is started while nobody leads has never asked anybody.
         cluster.Expire();
-        Assert.Single(FeedCopies.None.Observe(Old(View(cluster, "b", Copy))).Unproven);
-        Assert.Empty(copies.Observe(Old(View(cluster, "b", Copy))).Unproven);
-        Assert.Empty(FeedCopies.None.Observe(Old(View(cluster, "a", Copy))).Unproven);
+        Assert.Single(FeedCopies.None.Observe(Old(View(cluster, "b", Copy)).Observed).Unproven);
+        Assert.Empty(copies.Observe(Old(View(cluster, "b", Copy)).Observed).Unproven);
+        Assert.Empty(FeedCopies.None.Observe(Old(View(cluster, "a", Copy)).Observed).Unproven);
 
-        static NodeView Streaming(NodeView view, bool isStreaming) => view with { Server = (StandbyServer)view.Server with { IsStreaming = isStreaming } };
-        FeedCopies Told(uint? own, uint feed) => copies.Observe(view with { Horizons = Horizons(own, feed) });
+        static NodeView Streaming(NodeView view, bool isStreaming) => view.WithServer((StandbyServer)view.Server with { IsStreaming = isStreaming });
+        FeedCopies Told(uint? own, uint feed) => copies.Observe(view.WithHorizons(Horizons(own, feed)).Observed);
         CatalogHorizons Horizons(uint? own, uint feed) => Kept(cluster, own, feed, 601);
     }
 
@@ -216,20 +212,20 @@ public sealed class FeedSlotTests
         Assert.Single(Told(700, 705, 601).Unproven);
         FeedCopies copies = Told(700, 705, 600);
         Assert.Empty(copies.Unproven);
-        Assert.Equal("Keep Followed", Feed(view with { Copies = copies }));
+        Assert.Equal("Keep Followed", Feed(view.WithCopies(copies)));
         // The primary keeps for the standby what is younger still.
         Assert.Single(Told(706, 705, 600).Unproven);
         Assert.Single(Told(null, 705, 600).Unproven);
         // It has moved on since, and so has the copy.
-        copies = Told(700, 705, 601).Observe(view with { Slots = [Copy with { ConfirmedFlushLsn = new(650) }], Horizons = Kept(cluster, 700, 710, 650) });
+        copies = Told(700, 705, 601).Observe(view.WithSlots([Copy with { ConfirmedFlushLsn = new(650) }]).WithHorizons(Kept(cluster, 700, 710, 650)).Observed);
         Assert.Empty(copies.Unproven);
 
         // A restart without a leader sets it back to where older rows are needed.
         cluster.Expire();
-        Assert.Empty(copies.Observe(Old(View(cluster, "b", Copy with { ConfirmedFlushLsn = new(650) }))).Unproven);
-        Assert.Single(copies.Observe(Old(View(cluster, "b", Copy))).Unproven);
+        Assert.Empty(copies.Observe(Old(View(cluster, "b", Copy with { ConfirmedFlushLsn = new(650) })).Observed).Unproven);
+        Assert.Single(copies.Observe(Old(View(cluster, "b", Copy)).Observed).Unproven);
 
-        FeedCopies Told(uint? own, uint feed, ulong position) => FeedCopies.None.Observe(view with { Horizons = Kept(cluster, own, feed, position) });
+        FeedCopies Told(uint? own, uint feed, ulong position) => FeedCopies.None.Observe(view.WithHorizons(Kept(cluster, own, feed, position)).Observed);
     }
 
     /// <summary>
@@ -243,15 +239,15 @@ public sealed class FeedSlotTests
         Renew(cluster, Old(View(cluster, "a", Copy)));
         NodeView view = Old(View(cluster, "b", Copy));
         CatalogHorizons told = Kept(cluster, 705, 700, 600);
-        FeedCopies copies = FeedCopies.None.Observe(view);
+        FeedCopies copies = FeedCopies.None.Observe(view.Observed);
         Assert.Equal(SlotStep.Keep, Duty(copies).Step);
-        copies = copies.Observe(view with { Horizons = told });
+        copies = copies.Observe(view.WithHorizons(told).Observed);
         Assert.Equal((SlotStep.Advance, Copy.ConfirmedFlushLsn!.Value, false), (Duty(copies).Step, Duty(copies).Position, Duty(copies).IsReady));
-        view = view with { Slots = [Copy with { CatalogXmin = 705 }] };
-        copies = copies.Observe(view with { Horizons = told });
+        view = view.WithSlots([Copy with { CatalogXmin = 705 }]);
+        copies = copies.Observe(view.WithHorizons(told).Observed);
         Assert.Equal((SlotStep.Keep, true), (Duty(copies).Step, Duty(copies).IsReady));
 
-        SlotDuty Duty(FeedCopies known) => SlotPlan.Of(view with { Copies = known }).Single(static duty => duty.Name == "feed");
+        SlotDuty Duty(FeedCopies known) => SlotPlan.Of(view.WithCopies(known)).Single(static duty => duty.Name == "feed");
     }
 
     /// <summary>A slot that is made after a failover would begin behind changes that its consumer never gets, and nobody would know.</summary>
@@ -265,9 +261,9 @@ public sealed class FeedSlotTests
         cluster.Accept(cluster.Stand("b", End.Value + 100));
         cluster.Promote(2, 1, End.Value + 100);
         Assert.Equal("Keep Ended", Feed(View(cluster, "b")));
-        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "b")));
+        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "b").Observed));
         Assert.Equal("Keep Needed", Feed(View(cluster, "b", Made with { IsSynced = true })));
-        Assert.Empty(FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true })));
+        Assert.Empty(FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true }).Observed));
         // Who wants it anew says so.
         cluster.Accept(new PatchConfig("""{"slots":{"feed":null}}""", 0));
         Assert.Null(cluster.State.Feeds);
@@ -314,22 +310,22 @@ public sealed class FeedSlotTests
         TestCluster cluster = Cluster();
         ReplicationSlot greedy = Made with { RestartLsn = new(1_000_000) };
         Renew(cluster, View(cluster, "a", greedy));
-        NodeView view = View(cluster, "a", greedy) with { Disks = Full, SlotWatch = SlotWatch.None.Observe([greedy], 1) };
+        NodeView view = View(cluster, "a", greedy).WithDisks(Full).WithSlotWatch(SlotWatch.None.Observe([greedy], 1));
         Assert.Equal("Keep Needed", Feed(view));
-        view = view with { NowMs = 1 + cluster.State.Settings.TtlMs };
+        view = view.WithNowMs(1 + cluster.State.Settings.TtlMs);
         Assert.Equal("Drop GivenUp", Feed(view));
         Assert.Equal(SlotFate.GivenUp, SlotPlan.Of(view).Single(static duty => duty.Name == "feed").Fate);
-        Assert.Equal("Keep Needed", Feed(view with { Disks = DiskView.Healthy }));
-        Assert.Equal("Keep Needed", Feed(view with { Slots = [greedy with { Active = true }] }));
+        Assert.Equal("Keep Needed", Feed(view.WithDisks(DiskView.Healthy)));
+        Assert.Equal("Keep Needed", Feed(view.WithSlots([greedy with { Active = true }])));
         Assert.Equal("Keep Copy",
-            Feed(View(cluster, "b", greedy with { IsSynced = true }) with { Disks = Full, SlotWatch = view.SlotWatch, NowMs = view.NowMs }));
+            Feed(View(cluster, "b", greedy with { IsSynced = true }).WithDisks(Full).WithSlotWatch(view.Memory.Slots.Watch).WithNowMs(view.NowMs)));
 
         // Before version 17 a copy goes when the primary has none any more.
-        NodeView copy = Old(View(cluster, "b", greedy with { IsFailover = false })) with { Disks = Full, SlotWatch = view.SlotWatch, NowMs = view.NowMs };
+        NodeView copy = Old(View(cluster, "b", greedy with { IsFailover = false })).WithDisks(Full).WithSlotWatch(view.Memory.Slots.Watch).WithNowMs(view.NowMs);
         Assert.Equal("Keep Followed", Feed(copy));
         Renew(cluster, View(cluster, "a"));
         Assert.Equal("Keep Ended", Feed(View(cluster, "a")));
-        Assert.Equal("Drop GivenUp", Feed(copy with { State = cluster.State }));
+        Assert.Equal("Drop GivenUp", Feed(copy.WithState(cluster.State)));
     }
 
     private static DiskView Full =>
@@ -342,11 +338,11 @@ public sealed class FeedSlotTests
     public void Consumers_that_had_more_than_the_new_primary_are_told()
     {
         TestCluster cluster = Cluster();
-        NodeView view = View(cluster, "b", Made with { IsSynced = true }) with { Consumed = [new("barman", new(End.Value + 1)), new("feed", End)] };
+        NodeView view = View(cluster, "b", Made with { IsSynced = true }).WithConsumed([new("barman", new(End.Value + 1)), new("feed", End)]);
         Assert.Empty(FeedSlots.Doubtful(view));
-        view = view with { Consumed = [new("barman", new(End.Value + 1)), new("feed", new(End.Value + 1))] };
+        view = view.WithConsumed([new("barman", new(End.Value + 1)), new("feed", new(End.Value + 1))]);
         Assert.Equal("feed", Assert.Single(FeedSlots.Doubtful(view)));
-        Assert.Empty(FeedSlots.Doubtful(view with { Server = View(cluster, "a").Server }));
+        Assert.Empty(FeedSlots.Doubtful(view.WithServer(View(cluster, "a").Server)));
     }
 
     /// <summary>PostgreSQL copies nothing over a slot that was not copied.</summary>
@@ -383,29 +379,29 @@ public sealed class FeedSlotTests
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
         Assert.Equal("Drop Former", Feed(View(cluster, "b", Made)));
         Assert.Equal("Keep StaleCopy", Feed(View(cluster, "b", Made with { IsSynced = true })));
-        Assert.Contains("restart this member", FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true })));
+        Assert.Contains("restart this member", FeedSlots.Trouble(View(cluster, "b", Made with { IsSynced = true }).Observed));
     }
 
     [Fact]
     public void What_will_not_survive_a_failover_is_told()
     {
         TestCluster cluster = Cluster();
-        Assert.Empty(FeedSlots.Trouble(View(cluster, "a", Made)));
-        Assert.Contains("created without the failover option", FeedSlots.Trouble(View(cluster, "a", Made with { IsFailover = false })));
+        Assert.Empty(FeedSlots.Trouble(View(cluster, "a", Made).Observed));
+        Assert.Contains("created without the failover option", FeedSlots.Trouble(View(cluster, "a", Made with { IsFailover = false }).Observed));
         Assert.Equal("Mark Plain", Feed(View(cluster, "a", Made with { IsFailover = false, Active = true })));
-        Assert.Contains("database or plugin differs", FeedSlots.Trouble(View(cluster, "a", Made with { Plugin = "wal2json" })));
-        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "a", Made with { WalStatus = "lost" })));
+        Assert.Contains("database or plugin differs", FeedSlots.Trouble(View(cluster, "a", Made with { Plugin = "wal2json" }).Observed));
+        Assert.Contains("resynchronize its consumer", FeedSlots.Trouble(View(cluster, "a", Made with { WalStatus = "lost" }).Observed));
         Assert.Contains("resynchronize its consumer",
-            SlotRules.Trouble(View(cluster, "a", Made with { InvalidationReason = "rows_removed" }), DiskHealth.Of("data directory", DiskHealth.DataBytes)));
+            SlotRules.Trouble(View(cluster, "a", Made with { InvalidationReason = "rows_removed" }).Observed, DiskHealth.Of("data directory", DiskHealth.DataBytes)));
         Assert.False(SlotPlan.Of(View(cluster, "a", Made with { IsFailover = false })).Single(static duty => duty.Name == "feed").IsReady);
         Assert.True(SlotPlan.Of(View(cluster, "a", Made)).Single(static duty => duty.Name == "feed").IsReady);
         NodeView pending = View(cluster, "a");
-        pending = pending with { Report = pending.Report with { PendingRestartJson = """{"wal_level":{"old_value":"replica","new_value":"logical"}}""" } };
+        pending = pending.WithReport(pending.Report with { PendingRestartJson = """{"wal_level":{"old_value":"replica","new_value":"logical"}}""" });
         Assert.Equal("Keep Restart", Feed(pending));
-        Assert.Contains("until wal_level = logical takes effect", FeedSlots.Trouble(pending));
+        Assert.Contains("until wal_level = logical takes effect", FeedSlots.Trouble(pending.Observed));
         cluster.Accept(new RegisterPeer(TestCluster.PeerOf("feed")));
         Report(cluster, "feed");
-        Assert.Contains("a member's slot has the same name", FeedSlots.Trouble(View(cluster, "a")));
+        Assert.Contains("a member's slot has the same name", FeedSlots.Trouble(View(cluster, "a").Observed));
     }
 
     /// <summary>PostgreSQL copies from a primary only, and lets nobody drop a copy.</summary>
@@ -413,11 +409,11 @@ public sealed class FeedSlotTests
     public void Copies_of_a_member_that_streams_from_a_replica_by_now_are_told()
     {
         NodeView view = View(Cluster(), "b", Made with { IsSynced = true });
-        Assert.Empty(FeedSlots.Trouble(view));
-        view = view with { Traits = new() { ReplicateFrom = new("c") } };
-        Assert.Contains("restart this member to drop the copies", FeedSlots.Trouble(view));
+        Assert.Empty(FeedSlots.Trouble(view.Observed));
+        view = view.WithTraits(new() { ReplicateFrom = new("c") });
+        Assert.Contains("restart this member to drop the copies", FeedSlots.Trouble(view.Observed));
         Assert.Equal("Keep Uncopied", Feed(view));
-        Assert.Equal("Keep StaleCopy", Feed(view with { Traits = new() { NoStream = true } }));
+        Assert.Equal("Keep StaleCopy", Feed(view.WithTraits(new() { NoStream = true })));
     }
 
     /// <summary>A stop does not wait for consumers that get the rest elsewhere; others would lose it.</summary>
@@ -438,19 +434,19 @@ public sealed class FeedSlotTests
     public void A_standby_without_a_ready_copy_says_so()
     {
         TestCluster cluster = Cluster();
-        Assert.False(FeedSlots.AreUnready(View(cluster, "b"), FeedCopies.None));
+        Assert.False(FeedSlots.AreUnready(View(cluster, "b").Observed, FeedCopies.None));
         Renew(cluster, View(cluster, "a", Made));
-        Assert.True(FeedSlots.AreUnready(View(cluster, "b"), FeedCopies.None));
-        Assert.True(FeedSlots.AreUnready(View(cluster, "b", Made), FeedCopies.None));
-        Assert.True(FeedSlots.AreUnready(View(cluster, "b", Made with { IsSynced = true, InvalidationReason = "rows_removed" }), FeedCopies.None));
-        Assert.False(FeedSlots.AreUnready(View(cluster, "b", Made with { IsSynced = true }), FeedCopies.None));
-        Assert.False(FeedSlots.AreUnready(View(cluster, "a"), FeedCopies.None));
+        Assert.True(FeedSlots.AreUnready(View(cluster, "b").Observed, FeedCopies.None));
+        Assert.True(FeedSlots.AreUnready(View(cluster, "b", Made).Observed, FeedCopies.None));
+        Assert.True(FeedSlots.AreUnready(View(cluster, "b", Made with { IsSynced = true, InvalidationReason = "rows_removed" }).Observed, FeedCopies.None));
+        Assert.False(FeedSlots.AreUnready(View(cluster, "b", Made with { IsSynced = true }).Observed, FeedCopies.None));
+        Assert.False(FeedSlots.AreUnready(View(cluster, "a").Observed, FeedCopies.None));
         NodeView old = Old(View(cluster, "b", Copy));
-        Assert.False(FeedSlots.AreUnready(old, FeedCopies.None));
-        Assert.True(FeedSlots.AreUnready(old, FeedCopies.None.Observe(old)));
+        Assert.False(FeedSlots.AreUnready(old.Observed, FeedCopies.None));
+        Assert.True(FeedSlots.AreUnready(old.Observed, FeedCopies.None.Observe(old.Observed)));
         // Not forgotten in the election that needs it.
         cluster.Expire();
-        Assert.True(FeedSlots.AreUnready(View(cluster, "b"), FeedCopies.None));
+        Assert.True(FeedSlots.AreUnready(View(cluster, "b").Observed, FeedCopies.None));
         Assert.Equal("""{"zone":"b"}""", MemberTags.OwnJson(MemberTags.WithUnreadyFeeds("""{"zone":"b"}""")));
     }
 
@@ -476,7 +472,7 @@ public sealed class FeedSlotTests
         Assert.Equal(winner == "c" ? "election.by-feeds" : endOfB > 9_000 ? "election.by-default" : "election.by-end-of-wal", rule);
     }
 
-    private static string Awaited(NodeView view, SlotWatch idle, params string[] before) => string.Join(' ', FeedStandbys.Of(view, idle, [.. before]));
+    private static string Awaited(NodeView view, SlotWatch idle, params string[] before) => string.Join(' ', FeedStandbys.Of(view.Observed, idle, [.. before]));
 
     [Fact]
     public void Consumers_wait_for_the_standbys_that_could_be_elected()
@@ -502,14 +498,14 @@ public sealed class FeedSlotTests
     {
         TestCluster cluster = Cluster();
         NodeView view = View(cluster, "a", Standby("b", active: false), Standby("c"));
-        SlotWatch watch = SlotWatch.None.Observe(view.Slots, 1000);
-        Assert.Equal("b c", Awaited(view with { NowMs = 10_999 }, watch, "b", "c"));
-        Assert.Equal("c", Awaited(view with { NowMs = 11_000 }, watch, "b", "c"));
+        SlotWatch watch = SlotWatch.None.Observe(view.Observed.Slots.All, 1000);
+        Assert.Equal("b c", Awaited(view.WithNowMs(10_999), watch, "b", "c"));
+        Assert.Equal("c", Awaited(view.WithNowMs(11_000), watch, "b", "c"));
         // It never streamed from here, so it lacks the promotion, and is not elected.
-        Assert.Equal("c", Awaited(view with { NowMs = 1001 }, watch, "c"));
+        Assert.Equal("c", Awaited(view.WithNowMs(1001), watch, "c"));
         // Of the synchronous set it may be elected until the log says otherwise.
         cluster.Accept(new SetSyncState(cluster.Lease.Epoch, cluster.State.Sync.Version, A, [new(B, TestCluster.Data("b"))], 0));
-        Assert.Equal("b c", Awaited(view with { State = cluster.State, NowMs = 99_000 }, watch));
+        Assert.Equal("b c", Awaited(view.WithState(cluster.State).WithNowMs(99_000), watch));
     }
 
     /// <summary>What a new primary gave away before they have come, nobody else would have.</summary>
@@ -520,17 +516,17 @@ public sealed class FeedSlotTests
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 2000));
         cluster.Close();
-        NodeView elected = View(cluster, "b", Standby("a", active: false), Standby("c", active: false, at: 1500)) with
-        { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), null, false, []) };
-        SlotWatch watch = SlotWatch.None.Observe(elected.Slots, 1).Observe(elected.Server, elected.Slots, 1);
+        NodeView elected = View(cluster, "b", Standby("a", active: false), Standby("c", active: false, at: 1500))
+            .WithServer(new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), null, false, []));
+        SlotWatch watch = SlotWatch.None.Observe(elected.Observed.Slots.All, 1).Observe(elected.Server, elected.Observed.Slots.All, 1);
         // Nobody knows of its promotion yet: whoever comes back may be elected without it.
         Assert.Equal("a c", Awaited(elected, watch));
-        Assert.Equal("a c", Awaited(View(cluster, "b", [.. elected.Slots]), watch, "a", "c"));
+        Assert.Equal("a c", Awaited(View(cluster, "b", [.. elected.Observed.Slots.All]), watch, "a", "c"));
         cluster.Promote(2, 1, 2000);
-        NodeView writes = View(cluster, "b", [.. elected.Slots]) with { NowMs = 100_000 };
-        watch = watch.Observe(writes.Server, writes.Slots, 100_000);
-        Assert.Equal("c", Awaited(writes with { NowMs = 109_999 }, watch, "a", "c"));
-        Assert.Equal("", Awaited(writes with { NowMs = 110_000 }, watch, "a", "c"));
+        NodeView writes = View(cluster, "b", [.. elected.Observed.Slots.All]).WithNowMs(100_000);
+        watch = watch.Observe(writes.Server, writes.Observed.Slots.All, 100_000);
+        Assert.Equal("c", Awaited(writes.WithNowMs(109_999), watch, "a", "c"));
+        Assert.Equal("", Awaited(writes.WithNowMs(110_000), watch, "a", "c"));
     }
 
     /// <summary>It waits for nobody who has no slot, and makes none before its promotion is recorded.</summary>
@@ -598,14 +594,14 @@ public sealed class FeedSlotTests
         Report(cluster, "c", """{"replicatefrom":"b"}""");
         Assert.Equal(["b", "c"], cluster.State.Members.Keys.Where(name => FeedCascades.NeedsFeedback(cluster.State, name)).Select(static name => name.Value));
 
-        NodeView direct = View(cluster, "c", Copy) with { Traits = new() { ReplicateFrom = B }, Horizons = Kept(cluster, 640, 700, 601) };
-        direct = direct with { Report = direct.Report with { ServerVersion = version } };
-        NodeView cascaded = direct with { NowMs = 2, Server = (StandbyServer)direct.Server with { Upstream = B } };
-        Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(cascaded with { Slots = [] })));
-        Assert.Equal(B, Assert.Single(FeedCascades.Relays(cascaded)));
-        FeedCopies copies = FeedCopies.None.Observe(direct);
-        Assert.False(FeedSlots.AreUnready(direct, copies));
-        Assert.True(FeedSlots.AreUnready(cascaded, copies.Observe(cascaded)));
+        NodeView direct = View(cluster, "c", Copy).WithTraits(new() { ReplicateFrom = B }).WithHorizons(Kept(cluster, 640, 700, 601));
+        direct = direct.WithReport(direct.Report with { ServerVersion = version });
+        NodeView cascaded = direct.WithNowMs(2).WithServer((StandbyServer)direct.Server with { Upstream = B });
+        Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(cascaded.WithSlots([]))));
+        Assert.Equal(B, Assert.Single(FeedCascades.Relays(cascaded.Observed)));
+        FeedCopies copies = FeedCopies.None.Observe(direct.Observed);
+        Assert.False(FeedSlots.AreUnready(direct.Observed, copies));
+        Assert.True(FeedSlots.AreUnready(cascaded.Observed, copies.Observe(cascaded.Observed)));
         Assert.Null(FeedCascades.Guaranteed(null, 700));
         Assert.Equal(5u, FeedCascades.Guaranteed(uint.MaxValue, 5));
     }
@@ -617,8 +613,8 @@ public sealed class FeedSlotTests
         Report(cluster, "c", """{"replicatefrom":"b"}""");
         Renew(cluster, Old(View(cluster, "a", Copy)));
         NodeView primary = Old(View(cluster, "a", Copy with { ConfirmedFlushLsn = new(800) }, Standby("c", active: false)));
-        Assert.Equal(new Lsn(800), Target(Old(View(cluster, "b", Copy)) with { ToldSlots = SlotPositions.WithoutQuorum(primary) }, "feed"));
-        Assert.Equal(End, Target(primary with { ToldSlots = SlotPositions.OfAnswers(new(1), [(new("c"), new(1), End)]) }, "c"));
+        Assert.Equal(new Lsn(800), Target(Old(View(cluster, "b", Copy)).WithToldSlots(SlotPositions.WithoutQuorum(primary)), "feed"));
+        Assert.Equal(End, Target(primary.WithToldSlots(SlotPositions.OfAnswers(new(1), [(new("c"), new(1), End)])), "c"));
         Assert.Empty(SlotPositions.OfAnswers(new(2), [(new("c"), new(1), End)]));
 
         static Lsn Target(NodeView view, string slot) => SlotPlan.Of(view).Single(duty => duty.Name == slot).Position;

@@ -35,7 +35,7 @@ public sealed class FenceReportTests
         [.. RaftLeaderDuties.Decide(B, cluster.State, ExpiryTimers.Empty.Observe(cluster.State, 1000), 1000, 0)
             .Where(static decision => decision.Command is RaiseFeatureLevel)];
 
-    private static NodeView View(TestCluster cluster, FenceFacts fence) => cluster.View(A, data: new NoData()) with { NowMs = 1_000, Fenced = fence };
+    private static NodeView View(TestCluster cluster, FenceFacts fence) => cluster.View(A, data: new NoData()).WithNowMs(1_000).WithFenced(fence);
 
     [Fact]
     public void It_waits_until_every_node_with_PostgreSQL_can_read_it()

@@ -58,7 +58,7 @@ public sealed class FitnessTests
     public void A_standby_whose_replay_waits_for_higher_settings_is_no_candidate(string low, bool isCandidate)
     {
         TestCluster cluster = Streaming();
-        Report(cluster, world => world with { Server = (StandbyServer)world.Server with { LowLimits = low } });
+        Report(cluster, world => world.WithServer((StandbyServer)world.Server with { LowLimits = low }));
         Assert.Equal(isCandidate, Choose(cluster.State).Candidate == C);
     }
 
@@ -70,13 +70,14 @@ public sealed class FitnessTests
         long ttl = cluster.State.Settings.TtlMs;
         Report(cluster, static world => world);
         Assert.Equal(C, Choose(cluster.State).Candidate);
-        MemberReport unguarded = Report(cluster, world => world with { GuardMissingSinceMs = world.NowMs - ttl, GuardProblem = "it ended" });
+        MemberReport unguarded = Report(cluster, world => world.WithGuardMissingSinceMs(world.NowMs - ttl).WithGuardProblem("it ended"));
         Assert.Null(Choose(cluster.State).Candidate);
         Assert.Contains("it ended", unguarded.Note);
 
         cluster.Renew(2_000);
         cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { Role = PostgresRole.Primary }));
-        Report(cluster, static world => world, NodeState.Empty with { Replay = new(TestCluster.Data("c"), new(1000), 0, 0, 0, "a bad record") });
+        Report(cluster, static world =>
+            world, NodeMemory.Empty with { Replication = NodeMemory.Empty.Replication with { Replay = new(TestCluster.Data("c"), new(1000), 0, 0, 0, "a bad record") } });
         Assert.Null(Choose(cluster.State).Candidate);
     }
 
@@ -86,20 +87,18 @@ public sealed class FitnessTests
     {
         ReplicationSlot slot = new("barman", true, null, null, false, new(1), null, "reserved");
         ProblemList told = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, "a certificate ends"));
-        MemberReport report = Report(Streaming(), world => world with { Slots = [slot], Report = world.Report with { Problems = told } },
+        MemberReport report = Report(Streaming(), world => world.WithSlots([slot]).WithReport(world.Report with { Problems = told }),
             probe: new(1, 2, 100, ""));
         Assert.StartsWith("a certificate ends; inactive replication slot barman", report.Note);
     }
 
     /// <summary>What the agent of a streaming standby makes of what it sees goes into the log.</summary>
-    private static MemberReport Report(TestCluster cluster, Func<NodeView, NodeView> change, NodeState? known = null, DiskProbeResult? probe = null)
+    private static MemberReport Report(TestCluster cluster, Func<NodeView, NodeView> change, NodeMemory? known = null, DiskProbeResult? probe = null)
     {
         NodeView world = change(TestCluster.Marked(cluster.View(C, new StandbyServer(new(1), new(1000), new(1000), A, true, []))));
-        NodeOutput output = new NodeCore(C, 77, known ?? NodeState.Empty).Step(new Observed
-        {
-            World = world, Own = TestCluster.PeerOf("c"), Clock = ExpiryTimers.Empty.Observe(cluster.State, world.NowMs), StartedMs = 0, LookedMs = world.NowMs,
-            UnderWay = new HashSet<Command>(), DataProbe = probe ?? DiskProbeResult.None,
-        });
+        NodeOutput output = new NodeCore(C, 77, known ?? NodeMemory.Empty).Step(world
+            .WithDataProbe(probe ?? DiskProbeResult.None)
+            .Seen(TestCluster.PeerOf("c"), ExpiryTimers.Empty.Observe(cluster.State, world.NowMs), world.NowMs));
         MemberReport report = output.View!.Report;
         cluster.Accept(new TouchMember(C, report));
         return report;

@@ -59,19 +59,15 @@ public sealed class FollowMarkTests
         cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, B, new(1500)));
     }
 
-    private NodeView Stopped(FollowMark? followed, uint newestWal) => cluster.View(C) with
-    {
-        NowMs = Now,
+    private NodeView Stopped(FollowMark? followed, uint newestWal) => cluster.View(C)
+        .WithNowMs(Now)
         // The control file lags behind what arrived.
-        Data = new PresentData(Data("c"), SystemIdentifier, new(2), true, false, new(1400)) { History = [Fork(1, 1000)], NewestWal = new(newestWal) },
-        FollowMark = followed,
-        Report = Report("c", 2),
-    };
+        .WithData(new PresentData(Data("c"), SystemIdentifier, new(2), true, false, new(1400)) { History = [Fork(1, 1000)], NewestWal = new(newestWal) })
+        .WithFollowMark(followed)
+        .WithReport(Report("c", 2));
 
-    private NodeView Running(FollowMark? followed, NodeName? upstream, bool streams, uint timeline = 2) => Stopped(followed, 0) with
-    {
-        Server = new StandbyServer(new(timeline), new(1500), new(1500), upstream, streams, [.. HistoryOf(timeline)]),
-    };
+    private NodeView Running(FollowMark? followed, NodeName? upstream, bool streams, uint timeline = 2) => Stopped(followed, 0)
+        .WithServer(new StandbyServer(new(timeline), new(1500), new(1500), upstream, streams, [.. HistoryOf(timeline)]));
 
     private static T ActionOf<T>(Decision decision) where T : NodeAction => Assert.IsType<T>(Assert.IsType<RunAction>(Assert.Single(decision.Effects)).Action);
 
@@ -128,19 +124,19 @@ public sealed class FollowMarkTests
     {
         AnotherIsRecorded();
         ClusterState late = cluster.State with { Events = cluster.State.Events[^3..] };
-        Assert.Equal("rejoin.clone", NodeDecisions.Decide(Stopped(first, 3) with { State = late }).Rule);
-        Assert.Equal("follow.start", NodeDecisions.Decide(Stopped(first with { Events = late.EventCount - 3 }, 3) with { State = late }).Rule);
+        Assert.Equal("rejoin.clone", NodeDecisions.Decide(Stopped(first, 3).WithState(late)).Rule);
+        Assert.Equal("follow.start", NodeDecisions.Decide(Stopped(first with { Events = late.EventCount - 3 }, 3).WithState(late)).Rule);
     }
 
     [Fact]
     public void A_mark_is_written_anew_before_the_history_forgets_what_followed_it()
     {
         ClusterState later = cluster.State with { EventCount = first.Events + 301 };
-        Decision decision = NodeDecisions.Decide(Running(first, A, true) with { State = later });
+        Decision decision = NodeDecisions.Decide(Running(first, A, true).WithState(later));
         Assert.Equal("follow.mark", decision.Rule);
         FollowAction follow = ActionOf<FollowAction>(decision);
         Assert.Equal((A, later.EventCount), (follow.Upstream, follow.Mark!.Events));
-        Assert.Equal("follow.steady", NodeDecisions.Decide(Running(first with { Events = later.EventCount }, A, true) with { State = later }).Rule);
+        Assert.Equal("follow.steady", NodeDecisions.Decide(Running(first with { Events = later.EventCount }, A, true).WithState(later)).Rule);
     }
 
     [Fact]
@@ -163,15 +159,13 @@ public sealed class FollowMarkTests
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         foreach (NodeView view in new[] { Stopped(first, 3), Running(first, null, false, 3) })
         {
-            Assert.Equal("rejoin.no-source", NodeDecisions.Decide(view with { State = silent }).Rule);
-            Assert.Empty(NodeDecisions.Decide(view with { State = unbounded }).Effects);
-            Assert.Empty(NodeDecisions.Decide(view with { State = cluster.State }).Effects);
+            Assert.Equal("rejoin.no-source", NodeDecisions.Decide(view.WithState(silent)).Rule);
+            Assert.Empty(NodeDecisions.Decide(view.WithState(unbounded)).Effects);
+            Assert.Empty(NodeDecisions.Decide(view.WithState(cluster.State)).Effects);
         }
-        Assert.Equal("rejoin.no-source", NodeDecisions.Decide(Stopped(first, 3) with
-        {
-            State = silent with { Members = silent.Members.SetItem(B, silent.Members[B] with { Presence = MemberPresence.Alive }) },
-            LastAction = new(ActionKind.RemoveData, false, "b does not answer", Now - 10, ""),
-        }).Rule);
+        Assert.Equal("rejoin.no-source", NodeDecisions.Decide(Stopped(first, 3)
+            .WithState(silent with { Members = silent.Members.SetItem(B, silent.Members[B] with { Presence = MemberPresence.Alive }) })
+            .WithLastAction(new(ActionKind.RemoveData, false, "b does not answer", Now - 10, ""))).Rule);
     }
 
     [Fact]
@@ -184,11 +178,11 @@ public sealed class FollowMarkTests
         AnotherIsRecorded();
         Assert.False(WalOrigin.IsOfKnownOrigin(cluster.State, first, steady.Data, steady.Server));
 
-        NodeView cascading = Running(Newest, A, true) with { Traits = new() { ReplicateFrom = A } };
+        NodeView cascading = Running(Newest, A, true).WithTraits(new() { ReplicateFrom = A });
         cluster.Accept(new TouchMember(A, Report("a", 3) with { ReplicationState = "" }));
-        Assert.Equal(B, ActionOf<FollowAction>(NodeDecisions.Decide(cascading with { State = cluster.State })).Upstream);
+        Assert.Equal(B, ActionOf<FollowAction>(NodeDecisions.Decide(cascading.WithState(cluster.State))).Upstream);
         cluster.Accept(new TouchMember(A, Report("a", 3) with { ReplicationState = "streaming" }));
-        Assert.Equal("follow.steady", NodeDecisions.Decide(cascading with { State = cluster.State }).Rule);
+        Assert.Equal("follow.steady", NodeDecisions.Decide(cascading.WithState(cluster.State)).Rule);
     }
 
     [Fact]
@@ -212,10 +206,10 @@ public sealed class FollowMarkTests
         ElectedAndNeverRecorded();
         Epoch own = cluster.Lease.Epoch;
         AnotherIsRecorded();
-        NodeView view = Stopped(first, 3) with { Mark = new(own, new(2)) };
+        NodeView view = Stopped(first, 3).WithMark(new(own, new(2)));
         // Not recorded, hence cloned anew all the same, for that reason.
         Assert.Contains("last promotion is not in the cluster's timeline history", NodeDecisions.Decide(view).Reason);
-        Assert.DoesNotContain("received", NodeDecisions.Decide(view with { Mark = new(Newest.Epoch, new(2)) }).Reason);
+        Assert.DoesNotContain("received", NodeDecisions.Decide(view.WithMark(new(Newest.Epoch, new(2)))).Reason);
     }
 
     [Fact]
@@ -239,19 +233,19 @@ public sealed class FollowMarkTests
         ElectedAndNeverRecorded();
         Assert.Empty(
             NodeDecisions.Decide(
-                Stopped(first, 3) with { State = cluster.State with { Leadership = new Led(cluster.Lease, cluster.State.LatestPromotion!, true) } }).Effects);
+                Stopped(first, 3).WithState(cluster.State with { Leadership = new Led(cluster.Lease, cluster.State.LatestPromotion!, true) })).Effects);
     }
 
     [Fact]
     public void A_replica_that_has_not_reached_the_group_is_disconnected_from_a_timeline_it_was_not_pointed_to()
     {
-        NodeView alone = Running(first, A, true, 3) with { StateIsCurrent = false };
+        NodeView alone = Running(first, A, true, 3).WithStateIsCurrent(false);
         Decision decision = NodeDecisions.Decide(alone);
         Assert.Equal("raft.detach", decision.Rule);
         Assert.Null(ActionOf<FollowAction>(decision).Upstream);
-        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(first, A, true) with { StateIsCurrent = false }).Rule);
-        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(null, A, true, 3) with { StateIsCurrent = false }).Rule);
-        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(first, null, false, 3) with { StateIsCurrent = false }).Rule);
+        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(first, A, true).WithStateIsCurrent(false)).Rule);
+        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(null, A, true, 3).WithStateIsCurrent(false)).Rule);
+        Assert.Equal("raft.catching-up", NodeDecisions.Decide(Running(first, null, false, 3).WithStateIsCurrent(false)).Rule);
     }
 
     [Fact]
@@ -264,23 +258,23 @@ public sealed class FollowMarkTests
     [Fact]
     public void A_restart_points_to_nobody_before_it_is_known_what_is_here()
     {
-        NodeView steady = Running(first, A, true) with { Request = NodeRequest.Restart };
+        NodeView steady = Running(first, A, true).WithRequest(NodeRequest.Restart);
         Assert.Equal(A, ActionOf<RestartAction>(NodeDecisions.Decide(steady)).Upstream);
         AnotherIsRecorded();
-        Assert.Null(ActionOf<RestartAction>(NodeDecisions.Decide(steady with { State = cluster.State })).Upstream);
+        Assert.Null(ActionOf<RestartAction>(NodeDecisions.Decide(steady.WithState(cluster.State))).Upstream);
     }
 
     [Fact]
     public void Clones_and_rewinds_are_marked_and_a_copy_of_a_replica_says_so()
     {
         AnotherIsRecorded();
-        CloneAction clone = ActionOf<CloneAction>(NodeDecisions.Decide(Stopped(null, 0) with { Data = new NoData() }));
+        CloneAction clone = ActionOf<CloneAction>(NodeDecisions.Decide(Stopped(null, 0).WithData(new NoData())));
         Assert.Equal((B, Newest, false), (clone.Source, clone.Mark, clone.FromReplica));
         cluster.Accept(new TouchMember(A, Report("a", 3) with { ReplicationState = "streaming", TagsJson = """{"clonefrom":true}""" }));
-        clone = ActionOf<CloneAction>(NodeDecisions.Decide(Stopped(null, 0) with { Data = new NoData() }));
+        clone = ActionOf<CloneAction>(NodeDecisions.Decide(Stopped(null, 0).WithData(new NoData())));
         Assert.Equal((A, true), (clone.Source, clone.FromReplica));
         RewindAction rewind = ActionOf<RewindAction>(
-            NodeDecisions.Decide(Stopped(first, 2) with { Data = new PresentData(Data("c"), SystemIdentifier, new(2), false, false, new(1600)) }));
+            NodeDecisions.Decide(Stopped(first, 2).WithData(new PresentData(Data("c"), SystemIdentifier, new(2), false, false, new(1600)))));
         Assert.Equal(Newest, rewind.Mark);
     }
 
@@ -288,30 +282,26 @@ public sealed class FollowMarkTests
     [Fact]
     public void A_leader_that_runs_as_a_standby_is_stopped_and_an_election_decides()
     {
-        NodeView view = Running(null, null, false) with
-        {
-            Self = A,
-            Data = new PresentData(Data("a"), SystemIdentifier, new(2), true, false, new(1400)),
-            Lease = new(cluster.Lease.Epoch, Now + 10_000, false),
-            RenewedEpoch = cluster.Lease.Epoch,
-            MayBeWritable = true,
-        };
+        NodeView view = Running(null, null, false)
+            .WithSelf(A)
+            .WithData(new PresentData(Data("a"), SystemIdentifier, new(2), true, false, new(1400)))
+            .WithLease(new(cluster.Lease.Epoch, Now + 10_000, false))
+            .WithRenewedEpoch(cluster.Lease.Epoch)
+            .WithMayBeWritable(true);
         Decision decision = NodeDecisions.Decide(view);
         Assert.Equal("leader.stop-standby", decision.Rule);
         ActionOf<StopAction>(decision);
-        decision = NodeDecisions.Decide(view with { Server = new ServerStopped() });
+        decision = NodeDecisions.Decide(view.WithServer(new ServerStopped()));
         Assert.Equal("lease.release", decision.Rule);
         // Nor is it started as a primary for a switchover that could not be done.
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, null, null));
-        NodeView asked = view with
-        {
-            Server = new ServerStopped(),
-            State = cluster.State,
-            LastAction = new(ActionKind.Stop, false, "it was killed", Now - 10, ActionContexts.ContextOf(cluster.State))
-        };
+        NodeView asked = view
+            .WithServer(new ServerStopped())
+            .WithState(cluster.State)
+            .WithLastAction(new(ActionKind.Stop, false, "it was killed", Now - 10, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal("lease.release", NodeDecisions.Decide(asked).Rule);
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
-        Assert.Equal("pause.no-start", NodeDecisions.Decide(asked with { State = cluster.State }).Rule);
+        Assert.Equal("pause.no-start", NodeDecisions.Decide(asked.WithState(cluster.State)).Rule);
         Assert.Equal(VacancyReason.Shutdown, Assert.IsType<GiveAway>(Assert.Single(decision.Effects)).Command.Reason);
     }
 }

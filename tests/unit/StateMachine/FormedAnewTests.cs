@@ -26,7 +26,7 @@ public sealed class FormedAnewTests
     }
 
     private static NodeView View(TestCluster cluster, DataView data, ServerView server) =>
-        cluster.View(B, server, data) with { Traits = new() { RemoveDataOnDivergedTimelines = true, RemoveDataOnRewindFailure = true } };
+        cluster.View(B, server, data).WithTraits(new() { RemoveDataOnDivergedTimelines = true, RemoveDataOnRewindFailure = true });
 
     /// <summary>
     /// The lost entries said that this node was promoted to timeline 2: its data, perhaps the only one that holds what was acknowledged since, was removed.
@@ -60,7 +60,7 @@ public sealed class FormedAnewTests
     public void Nothing_is_cloned_anew_for_an_operator_under_a_leadership_of_a_former_generation()
     {
         var data = new PresentData(Data("b"), SystemIdentifier, new(1), true, false, new(5000));
-        Decision decision = NodeDecisions.Decide(View(Led(), data, new ServerStopped()) with { Request = NodeRequest.Reinitialize });
+        Decision decision = NodeDecisions.Decide(View(Led(), data, new ServerStopped()).WithRequest(NodeRequest.Reinitialize));
         Assert.Equal("operator.reinitialize-refused", decision.Rule);
     }
 
@@ -74,11 +74,11 @@ public sealed class FormedAnewTests
         TestCluster cluster = TestCluster.Led("a", "b", "c");
         if (paused) cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         cluster.Accept(new RaiseGeneration(2, "the group was formed anew"));
-        NodeView view = View(cluster, new PresentData(Data("a"), SystemIdentifier, new(1), false, true, new(5000)), new ServerStopped()) with
-        { Self = A, ShutdownRequested = true };
+        NodeView view = View(cluster, new PresentData(Data("a"), SystemIdentifier, new(1), false, true, new(5000)), new ServerStopped())
+            .WithSelf(A).WithShutdownRequested(true);
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command;
         cluster.Accept(release);
-        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(view with { State = cluster.State }).Effects));
+        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(view.WithState(cluster.State)).Effects));
     }
 
     [Fact]

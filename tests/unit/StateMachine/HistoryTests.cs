@@ -34,21 +34,13 @@ public sealed class HistoryTests
         cluster.Accept(cluster.Stand("c", 900));
         Assert.Equal(B, cluster.State.Leader);
         cluster.Renew(0);
-        view = new()
-        {
-            Self = B,
-            NowMs = 1_000_000,
-            UnixNowMs = 2_000_000_000_000,
-            State = cluster.State,
-            StateIsCurrent = true,
-            Lease = new(cluster.Lease.Epoch, 1_010_000, false),
-            RenewedEpoch = cluster.Lease.Epoch,
-            Data = new PresentData(Data("b"), SystemIdentifier, new(3), false, false, new(1200)),
-            Server = new PrimaryServer(new(3), new(1200), new(3), new(1200), [Fork(1, 950), Fork(2, 1050)]),
-            MayBeWritable = true,
-            Traits = new(),
-            Report = Report("b", 3) with { Role = PostgresRole.Primary },
-        };
+        view = NodeViews.Of(cluster.State, B, new PrimaryServer(new(3), new(1200), new(3), new(1200), [Fork(1, 950), Fork(2, 1050)]),
+            new PresentData(Data("b"), SystemIdentifier, new(3), false, false, new(1200)), 1_000_000)
+            .WithUnixNowMs(2_000_000_000_000)
+            .WithLease(new(cluster.Lease.Epoch, 1_010_000, false))
+            .WithRenewedEpoch(cluster.Lease.Epoch)
+            .WithMayBeWritable(true)
+            .WithReport(Report("b", 3) with { Role = PostgresRole.Primary });
         return cluster;
     }
 
@@ -61,7 +53,7 @@ public sealed class HistoryTests
         cluster.Accept(append);
         Assert.Equal(Row(1, 950, B), Assert.Single(cluster.State.History));
 
-        Decision next = NodeDecisions.Decide(view with { State = cluster.State });
+        Decision next = NodeDecisions.Decide(view.WithState(cluster.State));
         Assert.Equal("leader.report-promoted", next.Rule);
         cluster.Accept(Assert.IsType<Propose>(Assert.Single(next.Effects)).Command);
         Assert.Equal([(new TimelineId(1), new Lsn(950)), (new(2), new(1050))], cluster.State.History.Select(static row => (row.Timeline, row.SwitchLsn)));
@@ -72,7 +64,7 @@ public sealed class HistoryTests
     {
         AfterPromotionsThatCameToNothing(out NodeView view);
         var primary = (PrimaryServer)view.Server with { Notes = [new(new(1), "before 2026-12-01", 1_790_000_000_000)] };
-        var append = Assert.IsType<AppendHistory>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view with { Server = primary }).Effects)).Command);
+        var append = Assert.IsType<AppendHistory>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view.WithServer(primary)).Effects)).Command);
         Assert.Equal(new HistoryEntry(new(1), new(950), "before 2026-12-01", 1_790_000_000_000, B), Assert.Single(append.Entries));
     }
 
@@ -82,17 +74,15 @@ public sealed class HistoryTests
         TestCluster cluster = AfterPromotionsThatCameToNothing(out NodeView view);
         cluster.Accept(new AppendHistory(cluster.Lease.Epoch, [Row(1, 950, B)]));
         cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, B, new(3), new(2), new(1050)));
-        NodeView member = view with
-        {
-            Self = new("c"),
-            State = cluster.State,
-            Lease = null,
-            MayBeWritable = false,
-            Data = new PresentData(Data("c"), SystemIdentifier, new(3), true, false, new(1100)),
-            Server = new ServerStopped(),
-        };
+        NodeView member = view
+            .WithSelf(new("c"))
+            .WithState(cluster.State)
+            .WithLease(null)
+            .WithMayBeWritable(false)
+            .WithData(new PresentData(Data("c"), SystemIdentifier, new(3), true, false, new(1100)))
+            .WithServer(new ServerStopped());
         // Its history is the leader's: it was just cloned from it.
-        member = member with { Data = ((PresentData)member.Data) with { History = [Fork(1, 950), Fork(2, 1050)] } };
+        member = member.WithData(((PresentData)member.Data) with { History = [Fork(1, 950), Fork(2, 1050)] });
         Assert.Equal("follow.start", NodeDecisions.Decide(member).Rule);
     }
 

@@ -20,8 +20,8 @@ public sealed class HungServerTests
 
     private static NodeView View(TestCluster cluster, ServerView server)
     {
-        NodeView view = TestCluster.Marked(cluster.View(B, server) with { NowMs = NowMs });
-        return cluster.State.Leader == B ? TestCluster.Holding(view) with { MayBeWritable = true } : view;
+        NodeView view = TestCluster.Marked(cluster.View(B, server).WithNowMs(NowMs));
+        return cluster.State.Leader == B ? TestCluster.Holding(view).WithMayBeWritable(true) : view;
     }
 
     private static ServerUnresponsive For(TestCluster cluster, long moreThanTtl) => new(NowMs - cluster.State.Settings.TtlMs - moreThanTtl);
@@ -38,9 +38,9 @@ public sealed class HungServerTests
         Assert.NotNull(Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(hung).Effects)).GivesUpStart);
         // A promotion that was ordered and did not come to its end changes nothing.
         var failed = new ActionResult(ActionKind.Promote, false, "it did not leave recovery", NowMs - 1, ActionContexts.ContextOf(cluster.State));
-        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(hung with { LastAction = failed }).Effects));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(hung.WithLastAction(failed)).Effects));
         // What the agent notes after such a fence.
-        NodeView killed = hung with { Server = new ServerStopped(), LastAction = failed with { Kind = ActionKind.StartPrimary } };
+        NodeView killed = hung.WithServer(new ServerStopped()).WithLastAction(failed with { Kind = ActionKind.StartPrimary });
         Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(killed).Effects));
     }
 
@@ -64,8 +64,8 @@ public sealed class HungServerTests
     public void A_replica_that_hangs_says_so()
     {
         TestCluster cluster = TestCluster.Led("a", "b");
-        NodeView view = View(cluster, For(cluster, 1)) with
-        { Data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)) };
+        NodeView view = View(cluster, For(cluster, 1))
+            .WithData(new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)));
         Assert.True(NodeDecisions.Decide(view) is { IsTrouble: true, Effects.IsEmpty: true });
     }
 }

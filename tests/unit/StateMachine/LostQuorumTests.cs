@@ -17,8 +17,7 @@ public sealed class LostQuorumTests
     private readonly TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
 
     private NodeView Unrenewed(long forMs) =>
-        cluster.View(A, new ServerStopped(), Crashed) with
-        { NowMs = Now, Lease = new(cluster.Lease.Epoch, Now - forMs, false), UnrenewedSinceMs = Now - forMs };
+        cluster.View(A, new ServerStopped(), Crashed).WithNowMs(Now).WithLease(new(cluster.Lease.Epoch, Now - forMs, false)).WithUnrenewedSinceMs(Now - forMs);
 
     [Fact]
     public void Fenced_primary_is_restarted_read_only_after_retry_timeout()
@@ -37,8 +36,8 @@ public sealed class LostQuorumTests
     [Fact]
     public void Read_only_start_does_not_hold_up_the_election_when_the_quorum_is_back()
     {
-        NodeView renewed = TestCluster.Holding(cluster.View(A, new ServerStarting(Now), Crashed with { IsStandby = true }) with { NowMs = Now });
-        Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(renewed with { RunningAction = ActionKind.StartStandby }).Effects));
+        NodeView renewed = TestCluster.Holding(cluster.View(A, new ServerStarting(Now), Crashed with { IsStandby = true }).WithNowMs(Now));
+        Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(renewed.WithRunningAction(ActionKind.StartStandby)).Effects));
         Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(renewed).Effects));
     }
 }

@@ -18,7 +18,7 @@ public sealed class MemberProblemTests
     private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
     private static readonly StandbyServer Waiting = new(new(1), new(1000), new(1000), null, false, []);
     private readonly TestCluster cluster = TestCluster.Led("a", "b", "c");
-    private readonly NodeCore core = new(C, 77, NodeState.Empty);
+    private readonly NodeCore core = new(C, 77, NodeMemory.Empty);
 
     [Fact]
     public void One_problem_does_not_hide_another()
@@ -95,14 +95,8 @@ public sealed class MemberProblemTests
         return Look(100_000, server, "a", told);
     }
 
-    private NodeView Look(long nowMs, StandbyServer server, string? sender, ProblemList told = default) => core.Step(new Observed
-    {
-        World = TestCluster.Marked(cluster.View(C, server)) with { NowMs = nowMs, Report = TestCluster.Report("c") with { Problems = told } },
-        Own = TestCluster.PeerOf("c"),
-        Clock = ExpiryTimers.Empty.Observe(cluster.State, nowMs),
-        StartedMs = 0,
-        LookedMs = nowMs,
-        UnderWay = new HashSet<Command>(),
-        Sender = sender is null ? null : new(sender, 5432),
-    }).View!;
+    private NodeView Look(long nowMs, StandbyServer server, string? sender, ProblemList told = default) =>
+        core.Step(TestCluster.Marked(cluster.View(C, server)).WithNowMs(nowMs).WithReport(TestCluster.Report("c") with { Problems = told })
+        .WithSender(sender is null ? null : new(sender, 5432))
+        .Seen(TestCluster.PeerOf("c"), ExpiryTimers.Empty.Observe(cluster.State, nowMs), nowMs)).View!;
 }

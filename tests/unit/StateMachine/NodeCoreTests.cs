@@ -18,22 +18,15 @@ public sealed class NodeCoreTests
     private static readonly NodeName A = new("a");
     private readonly TestCluster cluster = TestCluster.Led("a", "b", "c");
     private readonly HashSet<Command> underWay = [];
-    private readonly NodeCore core = new(A, 77, NodeState.Empty);
+    private readonly NodeCore core = new(A, 77, NodeMemory.Empty);
     private static PrimaryServer Writing => new(new(1), new(1_000), new(1), new(500), []);
 
-    private Observed Look(long now, ServerView? server = null, Func<NodeView, NodeView>? change = null)
+    private NodeObservation Look(long now, ServerView? server = null, Func<NodeView, NodeView>? change = null)
     {
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
-        NodeView world = cluster.View(A, server ?? Writing, data) with { NowMs = now, IsManaged = true, MayBeWritable = true };
-        return new()
-        {
-            World = change is null ? world : change(world),
-            Own = TestCluster.PeerOf("a"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, now),
-            StartedMs = 0,
-            LookedMs = now,
-            UnderWay = underWay,
-        };
+        NodeView world = cluster.View(A, server ?? Writing, data).WithNowMs(now).WithIsManaged(true).WithMayBeWritable(true);
+        return (change is null ? world : change(world)).WithUnderWay(underWay)
+            .Seen(TestCluster.PeerOf("a"), ExpiryTimers.Empty.Observe(cluster.State, now), now);
     }
 
     private Proposal Renewal(NodeOutput output) => Assert.Single(output.Proposals, static proposal => proposal.Command is RenewLeader);
@@ -64,7 +57,7 @@ public sealed class NodeCoreTests
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Prove(5_000);
         core.Step(Look(5_100));
-        Assert.True(core.State.Lease.Held!.Unbounded);
+        Assert.True(core.State.Lease.Keeper.Held!.Unbounded);
         cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
 
         NodeOutput output = core.Step(Look(9_000));
@@ -73,7 +66,7 @@ public sealed class NodeCoreTests
 
         NodeOutput rest = core.Step(new Unheld(output));
         Assert.DoesNotContain(rest.Proposals, static proposal => proposal.Command is RenewLeader);
-        Assert.True(core.State.Lease.Held!.Unbounded);
+        Assert.True(core.State.Lease.Keeper.Held!.Unbounded);
     }
 
     /// <summary>Scripts and alerts take "initdb failed" and "crashed" at their word.</summary>
@@ -89,7 +82,7 @@ public sealed class NodeCoreTests
             ? new UnfinishedData(UnfinishedWork.Initialization)
             : new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
         core.Step(new Ended(new(kind, succeeded, "", 4_900, ActionContexts.ContextOf(led))));
-        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), view => view with { State = led, Data = data, IsOutdated = succeeded }));
+        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), view => view.WithState(led).WithData(data).WithIsOutdated(succeeded)));
         Assert.Equal(reported, output.View!.Report.State);
     }
 
@@ -99,7 +92,7 @@ public sealed class NodeCoreTests
     {
         ClusterState led = TestCluster.Led("b", "a", "c").State;
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), true, true, new(1_000));
-        NodeOutput Turn(long now) => core.Step(Look(now, new ServerStopped(), view => view with { State = led, Data = data }));
+        NodeOutput Turn(long now) => core.Step(Look(now, new ServerStopped(), view => view.WithState(led).WithData(data)));
         static bool Starts(NodeOutput output) => output.Effects.OfType<RunAction>().Any(static run => run.Action is StartStandbyAction);
         TakeConfiguration? Read(long file) => core.Step(new ConfigRead(led, file, new ServerStopped(), data, 5_000)).Configuration;
         Assert.NotNull(Read(0));
@@ -121,7 +114,7 @@ public sealed class NodeCoreTests
         Prove(5_000);
         core.Step(Look(5_100));
         ConfigurationStep? Read(long now, bool isBusy = false) =>
-            core.Step(new ConfigRead(cluster.State, 0, Writing, Look(now).World.Data, now) { IsBusy = isBusy }).Configuration?.Step;
+            core.Step(new ConfigRead(cluster.State, 0, Writing, Look(now).Data, now) { IsBusy = isBusy }).Configuration?.Step;
         Assert.Null(Read(5_200, isBusy: true));
         Assert.Equal(ConfigurationStep.Files, Read(5_200));
         Assert.Null(Read(5_300));
@@ -151,7 +144,7 @@ public sealed class NodeCoreTests
         IEnumerable<Command> Stands(long now, ulong replayed)
         {
             var server = new StandbyServer(new(1), new(1_000), new(replayed), null, false, []);
-            NodeOutput output = core.Step(Look(now, server, view => view with { State = vacant, Data = data }));
+            NodeOutput output = core.Step(Look(now, server, view => view.WithState(vacant).WithData(data)));
             return output.Proposals.Select(static proposal => proposal.Command).OfType<StandForElection>();
         }
 
@@ -164,7 +157,7 @@ public sealed class NodeCoreTests
     {
         MemberReport moved = TestCluster.Report("a") with { Host = "elsewhere", Port = 5433 };
         MemberReport Told(bool listensAsBefore) =>
-            core.Step(Look(5_000, null, view => view with { Report = moved, ListensAsBefore = listensAsBefore })).View!.Report;
+            core.Step(Look(5_000, null, view => view.WithReport(moved).WithListensAsBefore(listensAsBefore))).View!.Report;
         Assert.Equal(("a", 5432), (Told(true).Host, Told(true).Port));
         Assert.Equal(("elsewhere", 5433), (Told(false).Host, Told(false).Port));
     }
@@ -192,12 +185,12 @@ public sealed class NodeCoreTests
         cluster.Accept(new ScheduleRestart(A, 5_000, "at 5", RestartConditions.None, null, 1));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Prove(5_000);
-        NodeOutput paused = core.Step(Look(5_100, null, static world => world with { UnixNowMs = 60_000 }));
+        NodeOutput paused = core.Step(Look(5_100, null, static world => world.WithUnixNowMs(60_000)));
         Assert.True(paused.WakeAtMs - 5_100 > soon, $"{paused.WakeAtMs}");
 
         // The log that an agent finds at its start may say that it leads; without a quorum it renews nothing.
-        var restarted = new NodeCore(A, 78, NodeState.Empty);
-        NodeOutput alone = restarted.Step(Look(60_000, new ServerStopped(), static world => world with { StateIsCurrent = false }));
+        var restarted = new NodeCore(A, 78, NodeMemory.Empty);
+        NodeOutput alone = restarted.Step(Look(60_000, new ServerStopped(), static world => world.WithStateIsCurrent(false)));
         Assert.True(alone.WakeAtMs - 60_000 > soon, $"{alone.WakeAtMs}");
     }
 
@@ -220,11 +213,9 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         core.Step(Look(5_050));
-        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world with
-        {
-            Data = (PresentData)world.Data with { ShutDownCleanly = true },
-            ShutdownRequested = true,
-        }));
+        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world
+            .WithData((PresentData)world.Data with { ShutDownCleanly = true })
+            .WithShutdownRequested(true)));
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(stopped.Effects)).Command;
         Assert.DoesNotContain(stopped.Proposals, static proposal => proposal.Command is ReleaseLeader);
 
@@ -254,7 +245,7 @@ public sealed class NodeCoreTests
         NodeOutput vetoed = core.Step(new Begins(promotion) { Unprotected = "/dev/watchdog cannot be written to" });
         Assert.True(vetoed.IsVetoed);
         Assert.Empty(vetoed.First);
-        Assert.False(core.State.PromotionOrdered);
+        Assert.False(core.State.Actions.PromotionOrdered);
         Assert.False(core.Step(new Begins(promotion)).IsVetoed);
     }
 
@@ -262,7 +253,7 @@ public sealed class NodeCoreTests
     public void A_look_from_before_the_last_action_ended_neither_disarms_nor_begins_anything()
     {
         Prove(4_900);
-        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), static world => world with { IsOutdated = true }));
+        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), static world => world.WithIsOutdated(true)));
         Assert.DoesNotContain(output.First, static first => first is SetArming);
         Assert.Empty(output.Effects);
         Assert.Equal("action.look-again", output.Decision!.Rule);

@@ -220,7 +220,7 @@ public sealed class NodeModeTests
         Decision rest = NodeDecisions.Decide(stopped);
         Assert.Equal(("operator.fenced", 0), (rest.Rule, rest.Effects.Length));
         Assert.Contains("b was manually fenced by ann@desk: new disk", rest.Reason);
-        Decision asked = NodeDecisions.Decide(stopped with { Request = NodeRequest.Restart });
+        Decision asked = NodeDecisions.Decide(stopped.WithRequest(NodeRequest.Restart));
         Assert.Contains("patroni-raft unfence b", Assert.IsType<RefuseRequest>(Assert.Single(asked.Effects)).Reason);
         cluster.Accept(new EndNodeMode(B, NodeMode.Fence, 0, false));
         Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(TestCluster.Marked(cluster.View(B))).Effects)).Action);
@@ -249,12 +249,10 @@ public sealed class NodeModeTests
             cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(500), []),
                 new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000))));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(NodeDecisions.Decide(view).Effects));
-        NodeView stopped = view with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, true, new(1000))
-        };
+        NodeView stopped = view
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithData(new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, true, new(1000)));
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(stopped).Effects)).Command;
         Assert.Equal((VacancyReason.Fenced, new Lsn(1000)), (release.Reason, release.ShutdownLsn));
         cluster.Accept(release);
@@ -274,6 +272,6 @@ public sealed class NodeModeTests
         cluster.Accept(new SetNodeMode(B, NodeMode.Fence, null));
         NodeView view = cluster.View(B, Streams with { Upstream = null });
         cluster.Accept(Assert.IsType<WithdrawFromElection>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command));
-        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(view with { State = cluster.State }).Effects));
+        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(view.WithState(cluster.State)).Effects));
     }
 }

@@ -107,7 +107,7 @@ public sealed class NonVoterTests
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(0, cluster.Vacancy.LastFruitlessIndex);
-        Assert.NotEmpty(NodeDecisions.Decide(cluster.View(D) with { Traits = new() { FailoverPriority = 0 } }).Effects);
+        Assert.NotEmpty(NodeDecisions.Decide(cluster.View(D).WithTraits(new() { FailoverPriority = 0 })).Effects);
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class NonVoterTests
     {
         TestCluster cluster = Cluster("""{"failsafe_mode": true}""");
         Assert.Equal(["a", "b", "c"], FailsafeRules.Topology(TestCluster.Holding(cluster.View(A)))!.Topology.Keys.Select(static name => name.Value));
-        Assert.Null(StallRules.TargetOf(cluster.View(D)));
+        Assert.Null(StallRules.TargetOf(cluster.View(D).Observed));
         Assert.Equal(["b", "c"], StallLimits.Witnesses(cluster.State).Select(static member => member.Name.Value));
     }
 
@@ -129,7 +129,7 @@ public sealed class NonVoterTests
         TestCluster cluster = Cluster();
         MemberReport report = TestCluster.Report(name) with { ReplicationState = replication };
         cluster.Accept(new TouchMember(new(name), report));
-        NodeView view = cluster.View(new(name)) with { Report = report };
+        NodeView view = cluster.View(new(name)).WithReport(report);
         Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = view.NowMs - ageMs }) is not null);
     }
 
@@ -140,7 +140,7 @@ public sealed class NonVoterTests
     {
         TestCluster cluster = Cluster();
         cluster.Expire();
-        NodeView view = cluster.View(new(name)) with { Report = TestCluster.Report(name) with { Note = "news" } };
+        NodeView view = cluster.View(new(name)).WithReport(TestCluster.Report(name) with { Note = "news" });
         Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = view.NowMs - 1_000 }) is not null);
     }
 

@@ -16,26 +16,20 @@ public sealed class OperatorDecisionTests
     private const long Now = 1_000_000, Noon = 2_000_000_000_000, Started = 77;
     private static readonly NodeName A = new("a"), B = new("b");
 
-    private static NodeView Leader(TestCluster cluster) => View(cluster, A, new PrimaryServer(new(1), new(1000), new(1), new(900), [])) with
-    {
-        Lease = new(cluster.Lease.Epoch, Now + 10_000, false),
-        RenewedEpoch = cluster.Lease.Epoch,
-        MayBeWritable = true,
-    };
+    private static NodeView Leader(TestCluster cluster) => View(cluster, A, new PrimaryServer(new(1), new(1000), new(1), new(900), []))
+        .WithLease(new(cluster.Lease.Epoch, Now + 10_000, false))
+        .WithRenewedEpoch(cluster.Lease.Epoch)
+        .WithMayBeWritable(true);
 
-    private static NodeView Replica(TestCluster cluster) => View(cluster, B, new StandbyServer(new(1), new(1000), new(1000), A, true, [])) with
-    {
-        FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
-    };
+    private static NodeView Replica(TestCluster cluster) => View(cluster, B, new StandbyServer(new(1), new(1000), new(1000), A, true, []))
+        .WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State));
 
-    private static NodeView View(TestCluster cluster, NodeName self, ServerView server) => cluster.View(self, server) with
-    {
-        NowMs = Now,
-        UnixNowMs = Noon,
-        Data = new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(1), self != A, false, new(900)),
-        Report = TestCluster.Report(self.Value) with { Role = self == A ? PostgresRole.Primary : PostgresRole.Replica, ServerVersion = 150018 },
-        PostmasterStartUnixUs = Started,
-    };
+    private static NodeView View(TestCluster cluster, NodeName self, ServerView server) => cluster.View(self, server)
+        .WithNowMs(Now)
+        .WithUnixNowMs(Noon)
+        .WithData(new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(1), self != A, false, new(900)))
+        .WithReport(TestCluster.Report(self.Value) with { Role = self == A ? PostgresRole.Primary : PostgresRole.Replica, ServerVersion = 150018 })
+        .WithPostmasterStartUnixUs(Started);
 
     private static TestCluster Cluster(string config = "{}")
     {
@@ -63,7 +57,7 @@ public sealed class OperatorDecisionTests
     {
         TestCluster cluster = Scheduled(A, timeoutMs: 5000);
         Assert.Equal(new RestartAction(cluster.Lease.Epoch, null) { TimeoutMs = 5000 }, RestartIn(Leader(cluster), "restart.scheduled"));
-        Assert.NotEqual("restart.scheduled", NodeDecisions.Decide(Leader(cluster) with { UnixNowMs = Noon - 1 }).Rule);
+        Assert.NotEqual("restart.scheduled", NodeDecisions.Decide(Leader(cluster).WithUnixNowMs(Noon - 1)).Rule);
         Assert.Null(RoutineProposals.OverRestart(Leader(cluster)));
 
         TestCluster other = Scheduled(B);
@@ -77,7 +71,7 @@ public sealed class OperatorDecisionTests
         TestCluster paused = Scheduled(B);
         paused.Accept(new PatchConfig("""{"pause":true}""", 0));
         Assert.Equal("follow.steady", NodeDecisions.Decide(Replica(paused)).Rule);
-        Assert.Null(RoutineProposals.OverRestart(Replica(paused) with { UnixNowMs = Noon + 3_600_000 }));
+        Assert.Null(RoutineProposals.OverRestart(Replica(paused).WithUnixNowMs(Noon + 3_600_000)));
 
         TestCluster vacant = Scheduled(B);
         vacant.Expire();
@@ -94,7 +88,7 @@ public sealed class OperatorDecisionTests
     public void A_scheduled_restart_is_dropped_when_it_is_done_or_stale(long started, long lateMs, string? reason)
     {
         TestCluster cluster = Scheduled(B);
-        NodeView view = Replica(cluster) with { PostmasterStartUnixUs = started, UnixNowMs = Noon + lateMs };
+        NodeView view = Replica(cluster).WithPostmasterStartUnixUs(started).WithUnixNowMs(Noon + lateMs);
         ClearRestart? drop = RoutineProposals.OverRestart(view);
         Assert.Equal(reason, drop?.Reason);
         if (drop is null) return;
@@ -132,7 +126,7 @@ public sealed class OperatorDecisionTests
         Assert.Equal(
             !holds, RoutineProposals.OverRestart(Replica(cluster))?.Reason.StartsWith("restart conditions are not satisfied: ", StringComparison.Ordinal)
                 ?? false);
-        Assert.Null(RoutineProposals.OverRestart(Replica(cluster) with { UnixNowMs = Noon - 1 }));
+        Assert.Null(RoutineProposals.OverRestart(Replica(cluster).WithUnixNowMs(Noon - 1)));
     }
 
     [Fact]
@@ -157,21 +151,21 @@ public sealed class OperatorDecisionTests
     public void A_requested_restart_is_done_also_of_a_server_that_is_down_and_refused_where_it_cannot_be()
     {
         TestCluster cluster = Cluster();
-        NodeView asked = Leader(cluster) with { Request = NodeRequest.Restart, RequestTimeoutMs = 9 };
+        NodeView asked = Leader(cluster).WithRequest(NodeRequest.Restart).WithRequestTimeoutMs(9);
         Assert.Equal(new RestartAction(cluster.Lease.Epoch, null) { TimeoutMs = 9 }, RestartIn(asked, "operator.restart"));
         Assert.Equal(new RestartAction(cluster.Lease.Epoch, null) { TimeoutMs = 9 },
-            RestartIn(asked with { Server = new ServerStopped() }, "operator.restart"));
-        NodeView replica = Replica(cluster) with { Request = NodeRequest.Restart };
+            RestartIn(asked.WithServer(new ServerStopped()), "operator.restart"));
+        NodeView replica = Replica(cluster).WithRequest(NodeRequest.Restart);
         Assert.Equal(new RestartAction(null, A), RestartIn(replica, "operator.restart"));
         Assert.Equal(new RestartAction(null, A),
-            RestartIn(replica with { Server = new ServerStopped(), Data = (PresentData)replica.Data with { ShutDownCleanly = true } }, "operator.restart"));
+            RestartIn(replica.WithServer(new ServerStopped()).WithData((PresentData)replica.Data with { ShutDownCleanly = true }), "operator.restart"));
 
-        Refused(asked with { Lease = null, MayBeWritable = false, Server = new ServerStopped() }, "this member has not renewed its lease yet; check the quorum with patroni-raft raft status and try again");
-        Refused(replica with { Server = new ServerStopped(), Data = new NoData() }, "this member has no usable data directory");
-        Refused(replica with { Server = new ServerStopped(), Data = (PresentData)replica.Data with { IsStandby = false } },
+        Refused(asked.WithLease(null).WithMayBeWritable(false).WithServer(new ServerStopped()), "this member has not renewed its lease yet; check the quorum with patroni-raft raft status and try again");
+        Refused(replica.WithServer(new ServerStopped()).WithData(new NoData()), "this member has no usable data directory");
+        Refused(replica.WithServer(new ServerStopped()).WithData((PresentData)replica.Data with { IsStandby = false }),
             "this member is a former primary that crashed, and may have WAL that the leader lacks");
         cluster.Expire();
-        Refused(replica with { State = cluster.State }, "the cluster has no leader");
+        Refused(replica.WithState(cluster.State), "the cluster has no leader");
     }
 
     /// <summary>It would be done whenever a quorum comes back, to a cluster that may be another by then.</summary>
@@ -179,7 +173,7 @@ public sealed class OperatorDecisionTests
     [InlineData(NodeRequest.Restart)]
     [InlineData(NodeRequest.Reinitialize)]
     public void Nothing_that_is_asked_waits_for_a_quorum_that_was_not_there_since_the_start(NodeRequest request) =>
-        Refused(Replica(Cluster()) with { Request = request, StateIsCurrent = false }, ReadinessDecisions.WhyNotCurrent);
+        Refused(Replica(Cluster()).WithRequest(request).WithStateIsCurrent(false), ReadinessDecisions.WhyNotCurrent);
 
     private static void Refused(NodeView view, string reason)
     {
@@ -191,34 +185,32 @@ public sealed class OperatorDecisionTests
     public void A_start_that_takes_too_long_is_given_up_when_another_node_could_take_over()
     {
         TestCluster cluster = Cluster("""{"primary_start_timeout":60}""");
-        NodeView starting = Leader(cluster) with { Server = new ServerStarting(Now - 60_001) };
+        NodeView starting = Leader(cluster).WithServer(new ServerStarting(Now - 60_001));
         Decision gaveUp = NodeDecisions.Decide(starting);
         Assert.Equal(("leader.start-timeout", new Fence { GivesUpStart = "PostgreSQL did not start within 60000 ms" }),
             (gaveUp.Rule.Id, Assert.Single(gaveUp.Effects)));
-        Assert.Equal("leader.starting", NodeDecisions.Decide(starting with { Server = new ServerStarting(Now - 60_000) }).Rule);
-        Assert.Equal("leader.start-timeout", NodeDecisions.Decide(starting with { Server = new ServerStarting(Now - 5_001), StartTimeoutMs = 5_000 }).Rule);
-        Assert.Equal("leader.starting", NodeDecisions.Decide(starting with { StartTimeoutMs = 70_000 }).Rule);
+        Assert.Equal("leader.starting", NodeDecisions.Decide(starting.WithServer(new ServerStarting(Now - 60_000))).Rule);
+        Assert.Equal("leader.start-timeout", NodeDecisions.Decide(starting.WithServer(new ServerStarting(Now - 5_001)).WithStartTimeoutMs(5_000)).Rule);
+        Assert.Equal("leader.starting", NodeDecisions.Decide(starting.WithStartTimeoutMs(70_000)).Rule);
 
-        NodeView stopped = Leader(cluster) with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            LastAction = new(ActionKind.StartPrimary, false, "PostgreSQL did not start within 60000 ms; it was fenced", Now,
-                ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView stopped = Leader(cluster)
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithLastAction(new(ActionKind.StartPrimary, false, "PostgreSQL did not start within 60000 ms; it was fenced", Now,
+                ActionContexts.ContextOf(cluster.State)));
         Assert.Equal(VacancyReason.StartFailed, ReleaseIn(stopped).Reason);
 
         foreach (string name in new[] { "b", "c" }) cluster.Accept(new ExpireMember(new(name), cluster.State.Members[new(name)].LastTouchIndex));
-        Assert.Equal("leader.start-overdue", NodeDecisions.Decide(starting with { State = cluster.State }).Rule);
+        Assert.Equal("leader.start-overdue", NodeDecisions.Decide(starting.WithState(cluster.State)).Rule);
         cluster = Cluster("""{"primary_start_timeout":60,"pause":true}""");
-        Assert.Equal("leader.starting", NodeDecisions.Decide(Leader(cluster) with { Server = new ServerStarting(Now - 90_000) }).Rule);
+        Assert.Equal("leader.starting", NodeDecisions.Decide(Leader(cluster).WithServer(new ServerStarting(Now - 90_000))).Rule);
     }
 
     [Fact]
     public void A_primary_start_timeout_of_0_fails_over_at_once_after_a_crash_if_somebody_can_take_over()
     {
         TestCluster cluster = Cluster("""{"primary_start_timeout":0}""");
-        NodeView crashed = Leader(cluster) with { Server = new ServerStopped(), MayBeWritable = false };
+        NodeView crashed = Leader(cluster).WithServer(new ServerStopped()).WithMayBeWritable(false);
         ReleaseLeader release = ReleaseIn(crashed);
         Assert.Equal(VacancyReason.StartFailed, release.Reason);
         cluster.Accept(release);
@@ -231,20 +223,18 @@ public sealed class OperatorDecisionTests
         foreach (string name in new[] { "b", "c" }) alone.Accept(new ExpireMember(new(name), alone.State.Members[new(name)].LastTouchIndex));
         Assert.Equal("leader.restart-in-place",
             NodeDecisions.Decide(
-                crashed with { State = alone.State, Lease = new(alone.Lease.Epoch, Now + 10_000, false), RenewedEpoch = alone.Lease.Epoch }).Rule);
-        Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(Leader(Cluster()) with { Server = new ServerStopped(), MayBeWritable = false }).Rule);
+                crashed.WithState(alone.State).WithLease(new(alone.Lease.Epoch, Now + 10_000, false)).WithRenewedEpoch(alone.Lease.Epoch)).Rule);
+        Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(Leader(Cluster()).WithServer(new ServerStopped()).WithMayBeWritable(false)).Rule);
     }
 
     [Fact]
     public void A_leader_whose_restart_failed_gives_leadership_away()
     {
         TestCluster cluster = Cluster();
-        NodeView view = Leader(cluster) with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            LastAction = new(ActionKind.Restart, false, "PostgreSQL exited while it started", Now, ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView view = Leader(cluster)
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithLastAction(new(ActionKind.Restart, false, "PostgreSQL exited while it started", Now, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal(VacancyReason.StartFailed, ReleaseIn(view).Reason);
     }
 
@@ -257,20 +247,16 @@ public sealed class OperatorDecisionTests
         cluster.Accept(cluster.Stand("b", 2000));
         cluster.Close();
         cluster.Renew(2000);
-        NodeView won = Replica(cluster) with
-        {
-            Lease = new(cluster.Lease.Epoch, Now + 10_000, false),
-            RenewedEpoch = cluster.Lease.Epoch,
-            LastAction = new(ActionKind.Promote, false, "pre_promote failed", Now, ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView won = Replica(cluster)
+            .WithLease(new(cluster.Lease.Epoch, Now + 10_000, false))
+            .WithRenewedEpoch(cluster.Lease.Epoch)
+            .WithLastAction(new(ActionKind.Promote, false, "pre_promote failed", Now, ActionContexts.ContextOf(cluster.State)));
         Fence fence = Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(won).Effects));
         Assert.Equal("the promotion failed: pre_promote failed", fence.GivesUpStart);
-        NodeView stopped = won with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            LastAction = new(ActionKind.StartPrimary, false, fence.GivesUpStart!, Now, ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView stopped = won
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithLastAction(new(ActionKind.StartPrimary, false, fence.GivesUpStart!, Now, ActionContexts.ContextOf(cluster.State)));
         ReleaseLeader release = ReleaseIn(stopped);
         Assert.Equal(VacancyReason.PromotionFailed, release.Reason);
         cluster.Accept(release);
@@ -285,21 +271,21 @@ public sealed class OperatorDecisionTests
     {
         TestCluster cluster = Cluster();
         cluster.Accept(new TouchMember(new("c"), TestCluster.Report("c") with { ReplicationState = "streaming", TagsJson = """{"clonefrom":true}""" }));
-        NodeView asked = Replica(cluster) with { Request = NodeRequest.Reinitialize };
+        NodeView asked = Replica(cluster).WithRequest(NodeRequest.Reinitialize);
         FollowMark mark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State);
         Assert.Equal(new StopAction(false), ActionIn(asked));
-        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked with { Server = new ServerStopped() })));
-        Assert.Equal(new CloneAction(new("c")) { Mark = mark, FromReplica = true }, ActionIn(asked with { Server = new ServerStopped(), Data = new NoData() }));
+        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked.WithServer(new ServerStopped()))));
+        Assert.Equal(new CloneAction(new("c")) { Mark = mark, FromReplica = true }, ActionIn(asked.WithServer(new ServerStopped()).WithData(new NoData())));
         Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
-            ActionIn(asked with { Server = new ServerStopped(), Data = new NoData(), CloneFromLeader = true }));
+            ActionIn(asked.WithServer(new ServerStopped()).WithData(new NoData()).WithCloneFromLeader(true)));
         Assert.Equal(new CloneAction(A) { Mark = mark, BaseBackupOnly = true },
-            ActionIn(Replica(cluster) with { Server = new ServerStopped(), Data = new NoData(), CloneFromLeader = true }));
+            ActionIn(Replica(cluster).WithServer(new ServerStopped()).WithData(new NoData()).WithCloneFromLeader(true)));
         Assert.Equal((DataTreatment.Remove, A),
-            Permits.Of(ActionIn(asked with { Server = new ServerStopped(), Data = new UnfinishedData(UnfinishedWork.Clone) })));
+            Permits.Of(ActionIn(asked.WithServer(new ServerStopped()).WithData(new UnfinishedData(UnfinishedWork.Clone)))));
 
-        Refused(Leader(cluster) with { Request = NodeRequest.Reinitialize }, "I am the leader, can not reinitialize");
+        Refused(Leader(cluster).WithRequest(NodeRequest.Reinitialize), "I am the leader, can not reinitialize");
         cluster.Expire();
-        Refused(asked with { State = cluster.State }, "Cluster has no leader, can not reinitialize");
+        Refused(asked.WithState(cluster.State), "Cluster has no leader, can not reinitialize");
     }
 
     private static NodeAction ActionIn(NodeView view) => Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(view).Effects)).Action;
@@ -314,15 +300,15 @@ public sealed class OperatorDecisionTests
     {
         TestCluster cluster = Cluster("""{"primary_race_backoff":5,"loop_wait":1}""");
         cluster.Expire();
-        NodeView view = Replica(cluster) with { VacancyAtMs = Now - vacantForMs, WalArrivedAtMs = Now - lastWalAgoMs };
+        NodeView view = Replica(cluster).WithVacancyAtMs(Now - vacantForMs).WithWalArrivedAtMs(Now - lastWalAgoMs);
         Assert.Equal(waits, NodeDecisions.Decide(view).Rule == "election.race-backoff");
-        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view with { WalArrivedAtMs = 0 }).Rule);
+        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view.WithWalArrivedAtMs(0)).Rule);
         TestCluster off = Cluster();
         off.Expire();
-        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view with { State = off.State }).Rule);
+        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view.WithState(off.State)).Rule);
         TestCluster released = Cluster("""{"primary_race_backoff":5,"loop_wait":1}""");
         released.Release(VacancyReason.Shutdown, 1000);
-        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view with { State = released.State }).Rule);
+        Assert.NotEqual("election.race-backoff", NodeDecisions.Decide(view.WithState(released.State)).Rule);
     }
 
     [Theory]
@@ -337,8 +323,8 @@ public sealed class OperatorDecisionTests
         cluster.Accept(new RequestHandover(HandoverKind.Switchover, A, B, Noon, "noon"));
         if (pause) cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         NodeView view = Leader(cluster);
-        if (pause) view = view with { Lease = view.Lease! with { Unbounded = true } };
-        Assert.Equal(rule, NodeDecisions.Decide(view with { UnixNowMs = Noon + lateMs }).Rule);
+        if (pause) view = view.WithLease(view.Lease! with { Unbounded = true });
+        Assert.Equal(rule, NodeDecisions.Decide(view.WithUnixNowMs(Noon + lateMs)).Rule);
     }
 
     [Theory]
@@ -359,12 +345,10 @@ public sealed class OperatorDecisionTests
         cluster.Accept(new TouchMember(B, TestCluster.Report("b") with { ReplicationState = "streaming", ReceiveLsn = new(1000) }));
         if (synchronous is not null) cluster.Accept(cluster.Sync(0, synchronous));
         cluster.Accept(new RequestHandover(kind, kind == HandoverKind.Switchover ? A : null, B, null, null));
-        Decision decision = NodeDecisions.Decide(Leader(cluster) with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            LastAction = new(ActionKind.Stop, false, "it did not stop within 5 s and was killed", Now, ActionContexts.ContextOf(cluster.State)),
-        });
+        Decision decision = NodeDecisions.Decide(Leader(cluster)
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithLastAction(new(ActionKind.Stop, false, "it did not stop within 5 s and was killed", Now, ActionContexts.ContextOf(cluster.State))));
         Assert.Equal(rule, decision.Rule);
         // Without a clean stop nobody knows where its WAL ended.
         if (decision.Effects[0] is GiveAway { Command: var release }) Assert.Equal((default, B), (release.ShutdownLsn, release.Candidate));

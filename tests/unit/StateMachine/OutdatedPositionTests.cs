@@ -33,7 +33,7 @@ public sealed class OutdatedPositionTests
     public void Standby_that_has_caught_up_reports_at_once(ulong received, bool reports)
     {
         MemberReport now = cluster.State.Members[C].Report with { ReceiveLsn = new(received) };
-        NodeView view = cluster.View(C, new StandbyServer(new(1), new(received), new(received), new("a"), true, [])) with { NowMs = 5_000, Report = now };
+        NodeView view = cluster.View(C, new StandbyServer(new(1), new(received), new(received), new("a"), true, [])).WithNowMs(5_000).WithReport(now);
         Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = 5_000 }) is not null);
     }
 }

@@ -23,14 +23,12 @@ public sealed class PauseTests
         return cluster;
     }
 
-    private static NodeView View(TestCluster cluster, NodeName self, ServerView server, HeldLease? lease = null) => cluster.View(self, server) with
-    {
-        NowMs = 2_000,
-        Lease = lease,
-        RenewedEpoch = lease?.Epoch ?? default,
-        Data = new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(1), self != A, false, new(1_000)),
-        MayBeWritable = lease is not null,
-    };
+    private static NodeView View(TestCluster cluster, NodeName self, ServerView server, HeldLease? lease = null) => cluster.View(self, server)
+        .WithNowMs(2_000)
+        .WithLease(lease)
+        .WithRenewedEpoch(lease?.Epoch ?? default)
+        .WithData(new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(1), self != A, false, new(1_000)))
+        .WithMayBeWritable(lease is not null);
 
     private static PrimaryServer Writing => new(new(1), new(1_000), new(1), new(500), []);
 
@@ -48,18 +46,18 @@ public sealed class PauseTests
     public void An_agent_that_ends_leaves_postgresql_running_once_the_lease_needs_no_renewals()
     {
         TestCluster cluster = Paused(unbounded: false);
-        NodeView ending = View(cluster, A, Writing, Lease(cluster, false)) with { ShutdownRequested = true };
+        NodeView ending = View(cluster, A, Writing, Lease(cluster, false)).WithShutdownRequested(true);
         Assert.Equal("pause.await-unbounded", NodeDecisions.Decide(ending).Rule);
-        Decision ended = NodeDecisions.Decide(ending with { Lease = Lease(cluster, true) });
+        Decision ended = NodeDecisions.Decide(ending.WithLease(Lease(cluster, true)));
         Assert.Equal(new EndAgent(false), Assert.Single(ended.Effects));
-        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(View(cluster, B, Following) with { ShutdownRequested = true }).Effects));
+        Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(View(cluster, B, Following).WithShutdownRequested(true)).Effects));
     }
 
     [Fact]
     public void An_agent_whose_postgresql_was_stopped_ends_once_its_lease_has_an_end()
     {
         NodeView Ending(TestCluster cluster, bool unbounded) =>
-            View(cluster, A, new ServerStopped(), Lease(cluster, unbounded)) with { ShutdownRequested = true };
+            View(cluster, A, new ServerStopped(), Lease(cluster, unbounded)).WithShutdownRequested(true);
         Assert.Equal("pause.await-bounded", NodeDecisions.Decide(Ending(Paused(), true)).Rule);
         Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(Ending(Paused(unbounded: false), false)).Effects));
     }
@@ -69,9 +67,9 @@ public sealed class PauseTests
     {
         TestCluster cluster = Paused();
         cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, A, new(500)));
-        Assert.Equal("leader.steady", NodeDecisions.Decide(View(cluster, A, Writing, Lease(cluster, true)) with { NowMs = 1_000_000 }).Rule);
+        Assert.Equal("leader.steady", NodeDecisions.Decide(View(cluster, A, Writing, Lease(cluster, true)).WithNowMs(1_000_000)).Rule);
         Assert.Equal("pause.no-start", NodeDecisions.Decide(View(cluster, A, new ServerStopped(), Lease(cluster, true))).Rule);
-        Assert.Equal("leader.starting", NodeDecisions.Decide(View(cluster, A, new ServerStarting(0), Lease(cluster, true)) with { NowMs = 1_000_000 }).Rule);
+        Assert.Equal("leader.starting", NodeDecisions.Decide(View(cluster, A, new ServerStarting(0), Lease(cluster, true)).WithNowMs(1_000_000)).Rule);
         Assert.Equal("pause.no-promotion", NodeDecisions.Decide(View(cluster, A, Following, Lease(cluster, true))).Rule);
         Assert.Equal("pause.no-start", NodeDecisions.Decide(View(cluster, B, new ServerStopped())).Rule);
         Assert.Equal("pause.parallel-primary", NodeDecisions.Decide(View(cluster, B, Writing)).Rule);
@@ -82,10 +80,8 @@ public sealed class PauseTests
     public void What_this_agent_itself_stopped_for_a_switchover_that_came_to_nothing_is_started_again()
     {
         TestCluster cluster = Paused();
-        NodeView stopped = View(cluster, A, new ServerStopped(), Lease(cluster, true)) with
-        {
-            LastAction = new(ActionKind.Stop, true, "", 1_000, ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView stopped = View(cluster, A, new ServerStopped(), Lease(cluster, true))
+            .WithLastAction(new(ActionKind.Stop, true, "", 1_000, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(stopped).Rule);
     }
 
@@ -97,7 +93,7 @@ public sealed class PauseTests
     public void What_this_agent_stopped_follows_the_new_leader_in_pause_too(ActionKind kind, bool succeeded, string rule)
     {
         TestCluster cluster = Paused();
-        NodeView stopped = View(cluster, B, new ServerStopped()) with { LastAction = new(kind, succeeded, "", 1_000, "epoch 1.1"), NowMs = 100_000 };
+        NodeView stopped = View(cluster, B, new ServerStopped()).WithLastAction(new(kind, succeeded, "", 1_000, "epoch 1.1")).WithNowMs(100_000);
         Assert.Equal(rule, NodeDecisions.Decide(stopped).Rule);
     }
 
@@ -129,25 +125,25 @@ public sealed class PauseTests
     public void Data_that_people_took_away_are_not_copied_anew_and_those_that_the_agent_removed_are()
     {
         TestCluster cluster = Paused();
-        NodeView empty = View(cluster, B, new ServerStopped()) with { Data = new NoData(), NowMs = 100_000 };
+        NodeView empty = View(cluster, B, new ServerStopped()).WithData(new NoData()).WithNowMs(100_000);
         Decision decision = NodeDecisions.Decide(empty);
         Assert.Equal("pause.no-start", decision.Rule);
         Assert.Empty(decision.Effects);
-        Assert.Equal("operator.reinitialize", NodeDecisions.Decide(empty with { Request = NodeRequest.Reinitialize }).Rule);
+        Assert.Equal("operator.reinitialize", NodeDecisions.Decide(empty.WithRequest(NodeRequest.Reinitialize)).Rule);
         foreach ((ActionKind kind, bool succeeded) in new[] { (ActionKind.RemoveData, true), (ActionKind.Clone, false) })
-            Assert.Equal("follow.clone", NodeDecisions.Decide(empty with { LastAction = new(kind, succeeded, "", 1_000, "epoch 1.1") }).Rule);
+            Assert.Equal("follow.clone", NodeDecisions.Decide(empty.WithLastAction(new(kind, succeeded, "", 1_000, "epoch 1.1"))).Rule);
         // With a corrected configuration what failed is forgotten, and what was asked for is not.
-        Assert.Equal("follow.clone", NodeDecisions.Decide(empty with { IsCloneAsked = true }).Rule);
+        Assert.Equal("follow.clone", NodeDecisions.Decide(empty.WithIsCloneAsked(true)).Rule);
         cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
-        Assert.Equal("follow.clone", NodeDecisions.Decide(empty with { State = cluster.State }).Rule);
+        Assert.Equal("follow.clone", NodeDecisions.Decide(empty.WithState(cluster.State)).Rule);
     }
 
     [Fact]
     public void What_was_stopped_to_be_cloned_anew_is_started_again_when_nobody_answers_from_whom_to_copy()
     {
         TestCluster cluster = Paused();
-        NodeView stopped = View(cluster, B, new ServerStopped()) with
-        { LastAction = new(ActionKind.RemoveData, false, "a does not answer", 1_000, ActionContexts.ContextOf(cluster.State)) };
+        NodeView stopped = View(cluster, B, new ServerStopped())
+            .WithLastAction(new(ActionKind.RemoveData, false, "a does not answer", 1_000, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal("follow.start", NodeDecisions.Decide(stopped).Rule);
     }
 }

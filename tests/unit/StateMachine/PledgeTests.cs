@@ -131,14 +131,12 @@ public sealed class PledgeTests
 
     /// <summary>The view of b, whose primary did what <paramref name="kind"/> says to connections for <paramref name="forMs"/>.</summary>
     private NodeView Standby(ContactKind kind, long forMs, bool streams = false, bool isDetached = false) =>
-        TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), isDetached ? null : A, streams, []))) with
-        {
-            HasReported = true,
-            IsDetached = isDetached,
-            LeaseAtMs = 80_000,
-            Contact = new(A, kind, 99_990 - forMs, 99_990, 3),
-            Report = cluster.State.Members[B].Report,
-        };
+        TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), isDetached ? null : A, streams, [])))
+            .WithHasReported(true)
+            .WithIsDetached(isDetached)
+            .WithLeaseAtMs(80_000)
+            .WithContact(new(A, kind, 99_990 - forMs, 99_990, 3))
+            .WithReport(cluster.State.Members[B].Report);
 
     [Theory]
     [InlineData(ContactKind.Refused, 400, false, "pledge.detach")]
@@ -154,7 +152,7 @@ public sealed class PledgeTests
 
     [Fact]
     public void A_primary_that_renews_is_not_gone_though_it_is_not_reached_from_here() =>
-        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 4_000) with { LeaseAtMs = 99_000 }).Rule);
+        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 4_000).WithLeaseAtMs(99_000)).Rule);
 
     /// <summary>With Patroni's usual loop_wait of 10 s a host that is cut off would else be missed after that time only.</summary>
     [Fact]
@@ -167,8 +165,8 @@ public sealed class PledgeTests
         Assert.Empty(fast.Notices);
 
         cluster.Accept(new PatchConfig(Usual + "}", 0));
-        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 2_100, streams: true) with { LeaseAtMs = 98_100 }).Rule);
-        Assert.Equal("pledge.detach", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 2_100, streams: true) with { LeaseAtMs = 97_900 }).Rule);
+        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 2_100, streams: true).WithLeaseAtMs(98_100)).Rule);
+        Assert.Equal("pledge.detach", NodeDecisions.Decide(Standby(ContactKind.Unreachable, 2_100, streams: true).WithLeaseAtMs(97_900)).Rule);
     }
 
     /// <summary>It was lost together with the Raft leader, and the next one commits what it had proposed.</summary>
@@ -177,8 +175,8 @@ public sealed class PledgeTests
     [InlineData(ContactKind.Refused)]
     public void One_renewal_that_comes_late_does_not_keep_a_lost_primary(ContactKind kind)
     {
-        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(kind, 3_000) with { LeaseAtMs = 99_000 }).Rule);
-        Assert.Equal("pledge.detach", NodeDecisions.Decide(Standby(kind, 4_500) with { LeaseAtMs = 97_500 }).Rule);
+        Assert.Equal("pledge.watch", NodeDecisions.Decide(Standby(kind, 3_000).WithLeaseAtMs(99_000)).Rule);
+        Assert.Equal("pledge.detach", NodeDecisions.Decide(Standby(kind, 4_500).WithLeaseAtMs(97_500)).Rule);
     }
 
     [Fact]
@@ -189,49 +187,42 @@ public sealed class PledgeTests
         Assert.Equal(pledge, Assert.IsType<Propose>(Assert.Single(given.Effects)).Command);
 
         // On its way, or in the log: either may count.
-        NodeView back = Standby(ContactKind.Accepted, 100, isDetached: true) with { Pledged = (pledge.Epoch, pledge.LastSignIndex) };
+        NodeView back = Standby(ContactKind.Accepted, 100, isDetached: true).WithPledged((pledge.Epoch, pledge.LastSignIndex));
         Assert.Equal(pledge with { IsWithdrawn = true }, Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(back).Effects)).Command);
         cluster.Accept(pledge);
         Assert.Equal("pledge.given", NodeDecisions.Decide(Standby(ContactKind.Refused, 900, isDetached: true)).Rule);
-        Assert.Equal("pledge.withdraw", NodeDecisions.Decide(Standby(ContactKind.Accepted, 100, isDetached: true) with { Request = NodeRequest.Restart }).Rule);
+        Assert.Equal("pledge.withdraw", NodeDecisions.Decide(Standby(ContactKind.Accepted, 100, isDetached: true).WithRequest(NodeRequest.Restart)).Rule);
         cluster.Accept(pledge with { IsWithdrawn = true });
-        Assert.Equal("follow.repoint", NodeDecisions.Decide(back with { State = cluster.State }).Rule);
-        Assert.Equal("pledge.report-first", NodeDecisions.Decide(back with { State = cluster.State, HasReported = false }).Rule);
+        Assert.Equal("follow.repoint", NodeDecisions.Decide(back.WithState(cluster.State)).Rule);
+        Assert.Equal("pledge.report-first", NodeDecisions.Decide(back.WithState(cluster.State).WithHasReported(false)).Rule);
     }
 
     /// <summary>A host that is cut off may have led the Raft group too. Silence that began before the next Raft leader was elected counts.</summary>
     [Fact]
     public void The_primary_is_reached_also_while_nobody_leads_the_group()
     {
-        NodeOutput turn = new NodeCore(B, 1, NodeState.Empty).Step(new Observed
-        {
-            World = Standby(ContactKind.Accepted, 0) with { NowMs = 10_000, StateIsCurrent = false }, Own = TestCluster.PeerOf("b"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = 10_000, UnderWay = new HashSet<Command>(),
-        });
+        NodeOutput turn = new NodeCore(B, 1, NodeMemory.Empty).Step(Standby(ContactKind.Accepted, 0).WithNowMs(10_000).WithStateIsCurrent(false)
+            .Seen(TestCluster.PeerOf("b"), ExpiryTimers.Empty.Observe(cluster.State, 1_000), 10_000));
         Assert.Equal(A, turn.Reaches);
     }
 
     [Fact]
     public void The_core_tries_to_reach_the_primary_and_remembers_what_it_pledged()
     {
-        var core = new NodeCore(B, 1, NodeState.Empty);
-        NodeOutput Turn(long now, params Contact[] contacts) => core.Step(new Observed
-        {
-            World = Standby(ContactKind.Accepted, 0) with { NowMs = now }, Own = TestCluster.PeerOf("b"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = now,
-            UnderWay = new HashSet<Command>(), Contacts = [.. contacts],
-        });
+        var core = new NodeCore(B, 1, NodeMemory.Empty);
+        NodeOutput Turn(long now, params Contact[] contacts) => core.Step(Standby(ContactKind.Accepted, 0).WithNowMs(now).WithContacts([.. contacts])
+            .Seen(TestCluster.PeerOf("b"), ExpiryTimers.Empty.Observe(cluster.State, 1_000), now));
         Assert.Equal(A, Turn(10_000).Reaches);
         Assert.Null(Turn(10_100).Reaches);
         Contact refused = new(A, ContactKind.Refused, 10_000, 10_001);
-        Assert.Equal(("pledge.watch", (NodeName?)A), (Turn(10_110, refused).Decision!.Rule, core.State.Contact.Node));
+        Assert.Equal(("pledge.watch", (NodeName?)A), (Turn(10_110, refused).Decision!.Rule, core.State.Pledges.Contact.Node));
         NodeOutput gone = Turn(10_400, refused with { BeganMs = 10_350, EndedMs = 10_351 });
         FollowAction detach = Assert.IsType<FollowAction>(Assert.IsType<RunAction>(Assert.Single(gone.Effects)).Action);
         Assert.Null(detach.Upstream);
         core.Step(new Begins(detach));
         core.Step(new Ended(new(ActionKind.Follow, true, "", 10_450, "")));
         Assert.Contains(Turn(10_500).Proposals, static proposal => proposal.Command is PledgeDetached { IsWithdrawn: false });
-        Assert.Equal((cluster.Lease.Epoch, cluster.Lease.LastSignIndex), core.State.Pledged);
+        Assert.Equal((cluster.Lease.Epoch, cluster.Lease.LastSignIndex), core.State.Pledges.Pledged);
     }
 
     /// <summary>Where replay is paused, say. What still arrives there could be acknowledged, and who wins by its stand would not have it.</summary>
@@ -240,16 +231,14 @@ public sealed class PledgeTests
     {
         cluster.Accept(Pledge(cluster, "b"));
         cluster.Accept(Pledge(cluster, "c"));
-        NodeView attached = Standby(ContactKind.Accepted, 0, streams: true) with { VacancyAtMs = 99_000 };
+        NodeView attached = Standby(ContactKind.Accepted, 0, streams: true).WithVacancyAtMs(99_000);
         Assert.Equal("election.detach", NodeDecisions.Decide(attached).Rule);
-        NodeView Failed(long endedMs) => attached with
-        {
-            LastAction = new(ActionKind.Follow, false, "the WAL receiver goes on", endedMs, ActionContexts.ContextOf(cluster.State)),
-        };
+        NodeView Failed(long endedMs) => attached
+            .WithLastAction(new(ActionKind.Follow, false, "the WAL receiver goes on", endedMs, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal("pledge.detach-failed", NodeDecisions.Decide(Failed(99_900)).Rule);
         Assert.Equal("election.detach", NodeDecisions.Decide(Failed(99_900 - cluster.State.Settings.LoopWaitMs)).Rule);
         // It writes no more then.
-        Assert.Equal("election.stand", NodeDecisions.Decide(Failed(99_900) with { NowMs = 99_000 + cluster.Vacancy.Former!.TtlMs }).Rule);
+        Assert.Equal("election.stand", NodeDecisions.Decide(Failed(99_900).WithNowMs(99_000 + cluster.Vacancy.Former!.TtlMs)).Rule);
     }
 
     /// <summary>PostgreSQL is looked at once a second: the last WAL of a host that was cut off is seen when the silence has begun.</summary>
@@ -259,14 +248,12 @@ public sealed class PledgeTests
     [InlineData(50, "pledge.watch")]
     public void Wal_that_is_seen_late_does_not_keep_a_lost_primary(int wal, string rule)
     {
-        var core = new NodeCore(B, 1, NodeState.Empty);
+        var core = new NodeCore(B, 1, NodeMemory.Empty);
         ulong end = 1000;
-        NodeOutput Turn(long now, params Contact[] contacts) => core.Step(new Observed
-        {
-            World = Standby(ContactKind.Accepted, 0) with { NowMs = now, Server = new StandbyServer(new(1), new(end), new(end), A, true, []) },
-            Own = TestCluster.PeerOf("b"), Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = now,
-            UnderWay = new HashSet<Command>(), Contacts = [.. contacts],
-        });
+        NodeOutput Turn(long now, params Contact[] contacts) =>
+            core.Step(Standby(ContactKind.Accepted, 0).WithNowMs(now).WithServer(new StandbyServer(new(1), new(end), new(end), A, true, []))
+                .WithContacts([.. contacts])
+            .Seen(TestCluster.PeerOf("b"), ExpiryTimers.Empty.Observe(cluster.State, 1_000), now));
         Turn(10_000);
         end = 2000;
         Turn(11_500, new Contact(A, ContactKind.Unreachable, 10_400, 11_400));
@@ -291,17 +278,15 @@ public sealed class PledgeTests
     [Fact]
     public void A_primary_that_does_not_answer_is_offered_where_a_failover_waits_for_its_lease()
     {
-        NodeView refusing = Standby(ContactKind.Accepted, 0) with
-        {
-            Self = A,
-            Server = new ServerRefusing(PostgresRole.Primary, "28000", "no pg_hba.conf entry", 0),
-            Lease = new(cluster.Lease.Epoch, 110_000, false)
-        };
+        NodeView refusing = Standby(ContactKind.Accepted, 0)
+            .WithSelf(A)
+            .WithServer(new ServerRefusing(PostgresRole.Primary, "28000", "no pg_hba.conf entry", 0))
+            .WithLease(new(cluster.Lease.Epoch, 110_000, false));
         Assert.True(PledgeRules.IsSilenced(refusing));
-        Assert.False(PledgeRules.IsSilenced(refusing with { Lease = refusing.Lease! with { Unbounded = true } }));
+        Assert.False(PledgeRules.IsSilenced(refusing.WithLease(refusing.Lease! with { Unbounded = true })));
         cluster.Accept(new PatchConfig("""{"synchronous_mode":null}""", 0));
         cluster.Accept(new SetSyncState(cluster.Lease.Epoch, cluster.State.Sync.Version, null, [], 0));
-        Assert.False(PledgeRules.IsSilenced(refusing with { State = cluster.State }));
+        Assert.False(PledgeRules.IsSilenced(refusing.WithState(cluster.State)));
     }
 
     [Theory]
@@ -313,9 +298,9 @@ public sealed class PledgeTests
     {
         const long Now = 100_000;
         var server = new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [new("b", true, new(1000), new(1000), new(1000))] };
-        NodeView view = TestCluster.Holding(cluster.View(A, server) with { NowMs = Now, LeaseAtMs = Now - renewedAgoMs });
+        NodeView view = TestCluster.Holding(cluster.View(A, server).WithNowMs(Now).WithLeaseAtMs(Now - renewedAgoMs));
         var pulse = new StandbyPulse(new(1000), Now, false, 0) { ReachedMs = Now - reachedAgoMs, TriedMs = Now - reachedAgoMs };
-        view = view with { Names = new("ANY 1 (\"b\",\"c\")", true), Sync = view.Sync with { Pulses = view.Sync.Pulses.Add(B, pulse) } };
+        view = view.WithNames(new("ANY 1 (\"b\",\"c\")", true)).WithSync(view.Memory.Sync with { Pulses = view.Memory.Sync.Pulses.Add(B, pulse) });
         Assert.Equal(isSilenced, PledgeRules.IsSilenced(view));
         Assert.Equal(renewedAgoMs > 1_000, PledgeRules.Doubted(view) == B);
     }

@@ -34,20 +34,12 @@ public sealed class PromotionMarkTests
         return cluster;
     }
 
-    private static Decision Decide(TestCluster cluster, PromotionMark mark, uint timeline, TimelineFork[] history) => NodeDecisions.Decide(new()
-    {
-        Self = A,
-        NowMs = 1_000_000,
-        UnixNowMs = 2_000_000_000_000,
-        State = cluster.State,
-        StateIsCurrent = true,
-        Data = new PresentData(Data("a"), SystemIdentifier, new(timeline), true, false, new(1050)) { History = [.. history] },
-        Server = new ServerStopped(),
-        MayBeWritable = false,
-        Mark = mark,
-        Traits = new(),
-        Report = Report("a", timeline),
-    });
+    private static Decision Decide(TestCluster cluster, PromotionMark mark, uint timeline, TimelineFork[] history) =>
+        NodeDecisions.Decide(NodeViews.Of(cluster.State, A, new ServerStopped(),
+            new PresentData(Data("a"), SystemIdentifier, new(timeline), true, false, new(1050)) { History = [.. history] }, 1_000_000)
+        .WithUnixNowMs(2_000_000_000_000)
+        .WithMark(mark)
+        .WithReport(Report("a", timeline)));
 
     [Fact]
     public void A_recorded_promotion_lets_a_former_primary_follow() =>

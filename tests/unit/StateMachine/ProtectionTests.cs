@@ -22,11 +22,11 @@ public sealed class ProtectionTests
 
     private static NodeView View(TestCluster cluster, ServerView server)
     {
-        NodeView view = cluster.View(new("a"), server, Held) with { NowMs = NowMs };
+        NodeView view = cluster.View(new("a"), server, Held).WithNowMs(NowMs);
         return cluster.State.Leader == view.Self ? TestCluster.Holding(view) : view;
     }
 
-    private static NodeView Unguarded(NodeView view) => view with { GuardMissingSinceMs = NowMs - (view.State.Settings.TtlMs / 2), GuardProblem = "it ended" };
+    private static NodeView Unguarded(NodeView view) => view.WithGuardMissingSinceMs(NowMs - (view.State.Settings.TtlMs / 2)).WithGuardProblem("it ended");
 
     private static string RuleOf(NodeView view) => NodeDecisions.Decide(view).Rule;
 
@@ -34,7 +34,7 @@ public sealed class ProtectionTests
     public void A_guard_that_is_being_replaced_is_waited_for()
     {
         NodeView view = View(Led("a", "b", "c"), Primary);
-        Assert.Equal(RuleOf(view), RuleOf(view with { GuardMissingSinceMs = NowMs - 200 }));
+        Assert.Equal(RuleOf(view), RuleOf(view.WithGuardMissingSinceMs(NowMs - 200)));
     }
 
     [Fact]
@@ -42,7 +42,7 @@ public sealed class ProtectionTests
     {
         NodeView view = Unguarded(View(Led("a", "b", "c"), Primary));
         Assert.Equal("leader.unprotected", RuleOf(view));
-        Decision released = NodeDecisions.Decide(view with { Server = new ServerStopped() });
+        Decision released = NodeDecisions.Decide(view.WithServer(new ServerStopped()));
         Assert.IsType<GiveAway>(Assert.Single(released.Effects));
         Assert.Contains("it ended", released.Reason);
     }
@@ -50,19 +50,19 @@ public sealed class ProtectionTests
     [Fact]
     public void A_watchdog_that_is_required_and_lost_bars_a_start_and_leaves_a_running_primary_alone()
     {
-        NodeView view = View(Led("a", "b", "c"), Primary) with { WatchdogProblem = "no device" };
-        Assert.Equal(RuleOf(view with { WatchdogProblem = null }), RuleOf(view));
-        Assert.Equal("lease.release", RuleOf(view with { Server = new ServerStopped() }));
-        Assert.Equal("leader.unprotected", RuleOf(view with { Server = Standby }));
+        NodeView view = View(Led("a", "b", "c"), Primary).WithWatchdogProblem("no device");
+        Assert.Equal(RuleOf(view.WithWatchdogProblem(null)), RuleOf(view));
+        Assert.Equal("lease.release", RuleOf(view.WithServer(new ServerStopped())));
+        Assert.Equal("leader.unprotected", RuleOf(view.WithServer(Standby)));
     }
 
     /// <summary>Ordered all the same, and not begun without its watchdog, it would be ordered again at once, for ever.</summary>
     [Fact]
     public void A_primary_that_could_not_be_started_again_is_not_restarted()
     {
-        NodeView view = View(Led("a", "b", "c"), Primary) with { Request = NodeRequest.Restart };
+        NodeView view = View(Led("a", "b", "c"), Primary).WithRequest(NodeRequest.Restart);
         Assert.Equal("operator.restart", RuleOf(view));
-        Assert.Equal("operator.restart-refused", RuleOf(view with { WatchdogProblem = "no device" }));
+        Assert.Equal("operator.restart-refused", RuleOf(view.WithWatchdogProblem("no device")));
         Assert.Equal("operator.restart-refused", RuleOf(Unguarded(view)));
     }
 
@@ -71,14 +71,14 @@ public sealed class ProtectionTests
     {
         TestCluster cluster = Vacated("a", "b", "c");
         cluster.Accept(cluster.Stand("b", 900));
-        NodeView stood = cluster.View(new("b"), Standby) with { NowMs = NowMs };
-        NodeView barred = stood with { Traits = new() { FailoverPriority = 0 } };
+        NodeView stood = cluster.View(new("b"), Standby).WithNowMs(NowMs);
+        NodeView barred = stood.WithTraits(new() { FailoverPriority = 0 });
         Assert.Equal("election.stood", RuleOf(stood));
         Assert.Equal("election.withdraw", RuleOf(Unguarded(stood)));
         cluster.Accept(Assert.IsType<WithdrawFromElection>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(barred).Effects)).Command));
         cluster.Accept(cluster.Decline("c"));
         Assert.Null(cluster.State.Leader);
-        Assert.Equal("election.decline", RuleOf(barred with { State = cluster.State }));
+        Assert.Equal("election.decline", RuleOf(barred.WithState(cluster.State)));
     }
 
     [Fact]

@@ -17,7 +17,7 @@ public sealed class ProxyTests
 {
     private static readonly NodeName A = new("a");
 
-    private static NodeView View(TestCluster cluster, string proxy) => cluster.View(A, data: new NoData()) with { Traits = new() { ProxyUrl = proxy } };
+    private static NodeView View(TestCluster cluster, string proxy) => cluster.View(A, data: new NoData()).WithTraits(new() { ProxyUrl = proxy });
 
     [Fact]
     public void It_is_told_from_the_level_on_at_which_all_understand_it()

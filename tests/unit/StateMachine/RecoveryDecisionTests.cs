@@ -22,7 +22,7 @@ public sealed class RecoveryDecisionTests
     {
         NodeView view = View(TestCluster.Vacated("a", "b"), B, Idle);
         Assert.Equal(new RestartAction(null, null), ActionOf(view));
-        var stand = Assert.IsType<StandForElection>(CommandOf(view with { IsDetached = true }));
+        var stand = Assert.IsType<StandForElection>(CommandOf(view.WithIsDetached(true)));
         Assert.Equal(Idle.Recovery.End!.Lsn, stand.EndOfWal);
     }
 
@@ -32,7 +32,7 @@ public sealed class RecoveryDecisionTests
         TestCluster cluster = TestCluster.Vacated("a", "b");
         NodeView view = View(cluster, B, new ServerStarting(NowMs));
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        Assert.IsType<DeclineElection>(CommandOf(view with { NowMs = NowMs + cluster.State.Settings.TtlMs + 1 }));
+        Assert.IsType<DeclineElection>(CommandOf(view.WithNowMs(NowMs + cluster.State.Settings.TtlMs + 1)));
     }
 
     [Fact]
@@ -47,9 +47,9 @@ public sealed class RecoveryDecisionTests
     [Fact]
     public void Standby_leader_without_sql_is_restarted_to_follow_the_remote_primary()
     {
-        NodeView view = TestCluster.Holding(View(StandbyCluster(), A, Idle)) with { MayBeWritable = false };
+        NodeView view = TestCluster.Holding(View(StandbyCluster(), A, Idle)).WithMayBeWritable(false);
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        Assert.IsType<StopAction>(ActionOf(view with { IsDetached = true }));
+        Assert.IsType<StopAction>(ActionOf(view.WithIsDetached(true)));
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class RecoveryDecisionTests
     {
         NodeView view = View(StandbyCluster(), B, Idle);
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        Assert.IsType<StopAction>(ActionOf(view with { FollowMark = null }));
+        Assert.IsType<StopAction>(ActionOf(view.WithFollowMark(null)));
     }
 
     [Fact]
@@ -67,7 +67,7 @@ public sealed class RecoveryDecisionTests
         StandbyServer server = new(new(1), new(2000), new(2000), A, true, []) { Recovery = new() { FixedTimeline = new(1) } };
         Assert.IsType<StopAction>(ActionOf(View(cluster, B, server)));
         NodeView leader = View(cluster, A, server with { Upstream = RemotePrimary.Name });
-        Assert.IsType<StopAction>(ActionOf(TestCluster.Holding(leader) with { MayBeWritable = false }));
+        Assert.IsType<StopAction>(ActionOf(TestCluster.Holding(leader).WithMayBeWritable(false)));
     }
 
     private static TestCluster StandbyCluster()
@@ -81,7 +81,7 @@ public sealed class RecoveryDecisionTests
     }
 
     private static NodeView View(TestCluster cluster, NodeName self, ServerView server) =>
-        TestCluster.Marked(cluster.View(self, server)) with { NowMs = NowMs, VacancyAtMs = NowMs, IsManaged = true };
+        TestCluster.Marked(cluster.View(self, server)).WithNowMs(NowMs).WithVacancyAtMs(NowMs).WithIsManaged(true);
 
     private static NodeAction ActionOf(NodeView view) => Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(view).Effects)).Action;
 

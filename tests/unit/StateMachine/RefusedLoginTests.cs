@@ -22,8 +22,8 @@ public sealed class RefusedLoginTests
     private static NodeView View(TestCluster cluster, NodeName self, ServerView server)
     {
         bool holds = cluster.State.Leader == self;
-        NodeView view = cluster.View(self, server, new PresentData(Data(self.Value), SystemIdentifier, new(1), !holds, server is ServerStopped, new(900))) with
-        { NowMs = NowMs, LeaseAtMs = NowMs };
+        NodeView view = cluster.View(self, server, new PresentData(Data(self.Value), SystemIdentifier, new(1), !holds, server is ServerStopped, new(900)))
+            .WithNowMs(NowMs).WithLeaseAtMs(NowMs);
         return holds ? Holding(view) : view;
     }
 
@@ -62,7 +62,7 @@ public sealed class RefusedLoginTests
     {
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(View(Led("a", "b"), B, Refusing(PostgresRole.Primary))).Effects));
         NodeView late = View(Led("a", "b"), A, Refusing(PostgresRole.Primary));
-        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(late with { Lease = late.Lease! with { DeadlineMs = NowMs } }).Effects));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(late.WithLease(late.Lease! with { DeadlineMs = NowMs })).Effects));
     }
 
     [Theory]
@@ -85,11 +85,9 @@ public sealed class RefusedLoginTests
         Assert.Equal(("follow.refused", 0), (steady.Rule, steady.Effects.Length));
         Assert.Contains("28000", steady.Reason);
         Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(view).Effects));
-        Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(view with
-        {
-            Server = new ServerStopped(),
-            Data = (PresentData)view.Data with { ShutDownCleanly = true }
-        }).Effects)).Action);
+        Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(view
+            .WithServer(new ServerStopped())
+            .WithData((PresentData)view.Data with { ShutDownCleanly = true })).Effects)).Action);
     }
 
     [Fact]
@@ -113,14 +111,12 @@ public sealed class RefusedLoginTests
         Assert.Equal("PostgreSQL is running but the agent cannot connect: certificate expired",
             new ServerRefusing(PostgresRole.Primary, "", "certificate expired", 0).Reason);
 
-    private static NodeView Ending(NodeView view, long leaseAgeMs, long toldAgoMs) => view with
-    {
-        ShutdownRequested = true,
-        ShutdownAtMs = NowMs - toldAgoMs,
-        LeaseAtMs = NowMs - leaseAgeMs,
-        Lease = null,
-        Released = new ReleaseLeader(view.State.Lease!.Epoch, view.Self, VacancyReason.Shutdown, "it ends", new(900), null),
-    };
+    private static NodeView Ending(NodeView view, long leaseAgeMs, long toldAgoMs) => view
+        .WithShutdownRequested(true)
+        .WithShutdownAtMs(NowMs - toldAgoMs)
+        .WithLeaseAtMs(NowMs - leaseAgeMs)
+        .WithLease(null)
+        .WithReleased(new ReleaseLeader(view.State.Lease!.Epoch, view.Self, VacancyReason.Shutdown, "it ends", new(900), null));
 
     [Fact]
     public void An_agent_that_ends_proposes_its_release_only_as_long_as_its_lease_may_last()
@@ -133,7 +129,7 @@ public sealed class RefusedLoginTests
         Assert.Equal(new EndAgent(false), Assert.Single(NodeDecisions.Decide(Ending(view, ttlMs, ttlMs)).Effects));
         // Also when the release was never sent, for want of a renewal of this life.
         Assert.Equal(new EndAgent(false),
-            Assert.Single(NodeDecisions.Decide(Ending(view, ttlMs, ttlMs) with { Released = null, RenewedEpoch = default }).Effects));
+            Assert.Single(NodeDecisions.Decide(Ending(view, ttlMs, ttlMs).WithReleased(null).WithRenewedEpoch(default)).Effects));
     }
 
     [Fact]
@@ -141,7 +137,7 @@ public sealed class RefusedLoginTests
     {
         TestCluster cluster = Led("a", "b");
         Decision decided = NodeDecisions.Decide(
-            Ending(View(cluster, A, new PrimaryServer(new(1), new(1000), new(1), new(900), [])), 60_000, 60_000) with { Released = null });
+            Ending(View(cluster, A, new PrimaryServer(new(1), new(1000), new(1), new(900), [])), 60_000, 60_000).WithReleased(null));
         Assert.DoesNotContain(new EndAgent(false), decided.Effects);
     }
 
@@ -150,10 +146,9 @@ public sealed class RefusedLoginTests
     {
         TestCluster cluster = Vacated("a", "b", "c");
         cluster.Accept(cluster.Stand("b", 900));
-        NodeView view = View(cluster, B, new StandbyServer(new(1), new(900), new(900), null, false, [])) with
-        { ShutdownRequested = true, ShutdownAtMs = NowMs };
+        NodeView view = View(cluster, B, new StandbyServer(new(1), new(900), new(900), null, false, [])).WithShutdownRequested(true).WithShutdownAtMs(NowMs);
         Assert.Equal("shutdown.withdraw", NodeDecisions.Decide(view).Rule);
         Assert.Equal(new RunAction(new StopAction(false)),
-            Assert.Single(NodeDecisions.Decide(view with { ShutdownAtMs = NowMs - cluster.State.Settings.TtlMs }).Effects));
+            Assert.Single(NodeDecisions.Decide(view.WithShutdownAtMs(NowMs - cluster.State.Settings.TtlMs)).Effects));
     }
 }

@@ -16,7 +16,7 @@ namespace Patroni.Raft.UnitTests.StateMachine;
 public sealed class RegistrationTests
 {
     private static NodeView View(TestCluster cluster, string self, string address) =>
-        cluster.View(new(self), data: new NoData()) with { RaftAddress = address };
+        cluster.View(new(self), data: new NoData()).WithRaftAddress(address);
 
     private static string AddressOf(TestCluster cluster, string name) => cluster.State.Peers[new(name)].RaftAddress;
 
@@ -26,7 +26,7 @@ public sealed class RegistrationTests
         Assert.Equal(rule, decision.Rule);
         Assert.Equal(new EndAgent(true), Assert.Single(decision.Effects));
         // Whatever may be writable is gone before the agent is.
-        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view with { MayBeWritable = true }).Effects));
+        Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view.WithMayBeWritable(true)).Effects));
     }
 
     [Fact]
@@ -37,9 +37,9 @@ public sealed class RegistrationTests
         AssertEnds("node.renamed", renamed);
         Assert.Contains("registered as b,", NodeDecisions.Decide(renamed).Reason, StringComparison.Ordinal);
         // As long as its state is old it says nothing: the name may have been given free.
-        Assert.Null(ReadinessDecisions.RefusalOf(renamed with { StateIsCurrent = false }));
+        Assert.Null(ReadinessDecisions.RefusalOf(renamed.WithStateIsCurrent(false)));
         cluster.Accept(new RemovePeer(new("b")));
-        Assert.Null(ReadinessDecisions.RefusalOf(renamed with { State = cluster.State }));
+        Assert.Null(ReadinessDecisions.RefusalOf(renamed.WithState(cluster.State)));
     }
 
     [Fact]

@@ -39,11 +39,11 @@ public sealed class RemoteOutageTests
         for (int i = 0; i <= seconds; i++)
         {
             nowMs += 1000;
-            view = TestCluster.Marked(TestCluster.Holding(cluster.View(A, server) with { NowMs = nowMs, LeaseAtMs = nowMs })) with { MayBeWritable = false };
-            view = view with { WalArrivedAtMs = walArrivedAtMs };
-            outage = RemoteOutage.Observe(outage, view);
+            view = TestCluster.Marked(TestCluster.Holding(cluster.View(A, server).WithNowMs(nowMs).WithLeaseAtMs(nowMs))).WithMayBeWritable(false);
+            view = view.WithWalArrivedAtMs(walArrivedAtMs);
+            outage = RemoteOutage.Observe(outage, view.Observed);
         }
-        return NodeDecisions.Decide(view! with { RemoteOutage = outage });
+        return NodeDecisions.Decide(view!.WithRemoteOutage(outage));
     }
 
     [Fact]
@@ -71,9 +71,9 @@ public sealed class RemoteOutageTests
         Decision Turn(ServerView server)
         {
             nowMs += 1000;
-            NodeView view = TestCluster.Holding(cluster.View(A, server) with { NowMs = nowMs, LeaseAtMs = nowMs });
-            tracker = tracker.Observe(view, new(cluster.Lease.Epoch, PortAnswer.Silent), nowMs, nowMs);
-            return NodeDecisions.Decide(TestCluster.Marked(view) with { MayBeWritable = false, Stall = tracker });
+            NodeView view = TestCluster.Holding(cluster.View(A, server).WithNowMs(nowMs).WithLeaseAtMs(nowMs));
+            tracker = tracker.Observe(view.Observed, new(cluster.Lease.Epoch, PortAnswer.Silent), nowMs, nowMs);
+            return NodeDecisions.Decide(TestCluster.Marked(view).WithMayBeWritable(false).WithStall(tracker));
         }
         for (int i = 0; i < 15; i++) Assert.Empty(Turn(new ServerUnresponsive(100_000)).Effects);
         Assert.IsType<Fence>(Assert.Single(Turn(new ServerUnresponsive(100_000)).Effects));
@@ -99,10 +99,10 @@ public sealed class RemoteOutageTests
     [Fact]
     public void Other_members_count_as_cut_off_until_the_remote_primary_has_answered_them()
     {
-        NodeView member = TestCluster.Marked(cluster.View(B, CutOff with { Upstream = A, IsStreaming = true }) with { NowMs = nowMs });
-        Assert.True(RemoteOutage.CannotReachRemote(member));
+        NodeView member = TestCluster.Marked(cluster.View(B, CutOff with { Upstream = A, IsStreaming = true }).WithNowMs(nowMs));
+        Assert.True(RemoteOutage.CannotReachRemote(member.Observed));
         Assert.IsType<LookAtRemote>(Assert.Single(NodeDecisions.Decide(member).Effects));
         var sight = new RemoteSight(TestCluster.SystemIdentifier, new(1), new(2500), [], true, cluster.Lease.Epoch, nowMs);
-        Assert.False(RemoteOutage.CannotReachRemote(member with { Remote = sight }));
+        Assert.False(RemoteOutage.CannotReachRemote(member.WithRemote(sight).Observed));
     }
 }

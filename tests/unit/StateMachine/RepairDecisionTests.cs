@@ -44,7 +44,7 @@ public sealed class RepairDecisionTests
         Assert.Equal(A, Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view), "rejoin.clone")).ReplacedBy);
         Assert.Contains("interrupted at its end", NodeDecisions.Decide(view).Reason);
         cluster.Silence("a");
-        Assert.Empty(NodeDecisions.Decide(view with { State = cluster.State }).Effects);
+        Assert.Empty(NodeDecisions.Decide(view.WithState(cluster.State)).Effects);
     }
 
     [Fact]
@@ -60,10 +60,9 @@ public sealed class RepairDecisionTests
     [InlineData(ActionKind.Rewind)]
     public void A_copy_from_a_leader_ends_when_another_leads(ActionKind running)
     {
-        NodeView view = View(TestCluster.Led("a", "b"), new UnfinishedData(UnfinishedWork.Clone), new ServerStopped()) with
-        { RunningAction = running, CopiedLeader = A };
+        NodeView view = View(TestCluster.Led("a", "b"), new UnfinishedData(UnfinishedWork.Clone), new ServerStopped()).WithRunningAction(running).WithCopiedLeader(A);
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(view with { CopiedLeader = new("former") }).Effects));
+        Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(view.WithCopiedLeader(new("former"))).Effects));
         // One that a replica gives goes on, whoever leads.
         Assert.Null(new CloneAction(new("former")) { FromReplica = true }.CopiedLeader);
     }
@@ -74,9 +73,9 @@ public sealed class RepairDecisionTests
         TestCluster cluster = TestCluster.Led("a", "b");
         FailOver(cluster, 900);
         PresentData ahead = Standby with { Incarnation = TestCluster.Data("a"), IsStandby = false };
-        NodeView view = View(cluster, ahead with { NeverConsistent = true }, new ServerStopped()) with { Self = A };
+        NodeView view = View(cluster, ahead with { NeverConsistent = true }, new ServerStopped()).WithSelf(A);
         Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view), "rejoin.clone"));
-        Assert.NotEqual("rejoin.clone", NodeDecisions.Decide(view with { Data = ahead }).Rule);
+        Assert.NotEqual("rejoin.clone", NodeDecisions.Decide(view.WithData(ahead)).Rule);
     }
 
     /// <summary>People restore a large replica from their archive instead of copying the primary. Its control file says "in production".</summary>
@@ -87,7 +86,7 @@ public sealed class RepairDecisionTests
         PresentData crashed = Standby with { IsStandby = false, ShutDownCleanly = false, NeverConsistent = true };
         NodeView view = View(cluster, crashed with { IsBackup = true }, new ServerStopped());
         Assert.Equal(A, Assert.IsType<StartStandbyAction>(Runs(NodeDecisions.Decide(view), "follow.start")).Upstream);
-        Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view with { Data = crashed }), "rejoin.clone"));
+        Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view.WithData(crashed)), "rejoin.clone"));
     }
 
     /// <summary>pg_rewind took it to a primary that died before it had sent what it had written.</summary>
@@ -96,13 +95,13 @@ public sealed class RepairDecisionTests
     {
         TestCluster cluster = TestCluster.Led("a", "b");
         FailOver(cluster, 900);
-        NodeView view = View(cluster, Standby with { NeverConsistent = true }, new ServerStarting(1)) with { Self = A };
+        NodeView view = View(cluster, Standby with { NeverConsistent = true }, new ServerStarting(1)).WithSelf(A);
         Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view), "rejoin.clone"));
-        Assert.Equal(B, Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view with { Server = new ServerStopped() }), "rejoin.clone")).ReplacedBy);
+        Assert.Equal(B, Assert.IsType<RemoveDataAction>(Runs(NodeDecisions.Decide(view.WithServer(new ServerStopped())), "rejoin.clone")).ReplacedBy);
         // What was consistent before has all WAL that it needs, and gets the time to replay it.
-        NodeView former = view with { Data = Standby, Server = new ServerStarting(view.NowMs - 59_000) };
+        NodeView former = view.WithData(Standby).WithServer(new ServerStarting(view.NowMs - 59_000));
         Assert.Equal("follow.starting", NodeDecisions.Decide(former).Rule);
-        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(former with { Server = new ServerStarting(view.NowMs - 60_000) }), "rejoin.stop"));
+        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(former.WithServer(new ServerStarting(view.NowMs - 60_000))), "rejoin.stop"));
     }
 
     [Fact]
@@ -111,11 +110,11 @@ public sealed class RepairDecisionTests
         TestCluster cluster = TestCluster.Led("a", "b");
         FollowMark former = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State);
         FailOver(cluster, 2000);
-        NodeView view = View(cluster, Standby with { NeverConsistent = true }, new ServerStarting(1)) with { Self = A };
-        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view with { FollowMark = former }), "follow.stuck"));
+        NodeView view = View(cluster, Standby with { NeverConsistent = true }, new ServerStarting(1)).WithSelf(A);
+        Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view.WithFollowMark(former)), "follow.stuck"));
         Assert.Equal(
             B, Assert.IsType<StartStandbyAction>(
-                Runs(NodeDecisions.Decide(view with { FollowMark = former, Server = new ServerStopped() }), "follow.start")).Upstream);
+                Runs(NodeDecisions.Decide(view.WithFollowMark(former).WithServer(new ServerStopped())), "follow.start")).Upstream);
         Assert.Equal("follow.start-overdue", NodeDecisions.Decide(view).Rule);
     }
 
@@ -123,15 +122,15 @@ public sealed class RepairDecisionTests
     public void A_bad_record_stops_the_replica_and_clones_it_but_not_in_pause_and_not_without_a_leader()
     {
         TestCluster cluster = TestCluster.Led("a", "b");
-        NodeView view = View(cluster, Standby, Server(upstream: A)) with { BadRecord = "recovery stops at 0/1388" };
+        NodeView view = View(cluster, Standby, Server(upstream: A)).WithBadRecord("recovery stops at 0/1388");
         Assert.IsType<StopAction>(Runs(NodeDecisions.Decide(view), "rejoin.clone"));
-        Decision cloned = NodeDecisions.Decide(view with { Server = new ServerStopped() });
+        Decision cloned = NodeDecisions.Decide(view.WithServer(new ServerStopped()));
         Assert.Equal(A, Assert.IsType<RemoveDataAction>(Runs(cloned, "rejoin.clone")).ReplacedBy);
         Assert.Contains("0/1388", cloned.Reason);
         TestCluster paused = TestCluster.LedWith("""{"pause": true}""", "a", "b");
-        Assert.Equal("pause.diverged", NodeDecisions.Decide(view with { State = paused.State }).Rule);
+        Assert.Equal("pause.diverged", NodeDecisions.Decide(view.WithState(paused.State)).Rule);
         cluster.Expire();
-        Decision vacant = NodeDecisions.Decide(view with { State = cluster.State, Server = Server() });
+        Decision vacant = NodeDecisions.Decide(view.WithState(cluster.State).WithServer(Server()));
         Assert.Contains("0/1388", Assert.IsType<DeclineElection>(Assert.IsType<Propose>(Assert.Single(vacant.Effects)).Command).Reason);
     }
 
@@ -143,7 +142,7 @@ public sealed class RepairDecisionTests
         var restart = Assert.IsType<RestartAction>(Runs(NodeDecisions.Decide(view), "follow.low-limits"));
         Assert.Equal((null, A), (restart.AsPrimaryUnder, restart.Upstream));
         Assert.Contains(Low, NodeDecisions.Decide(view).Reason);
-        Decision failed = NodeDecisions.Decide(view with { LastAction = new(ActionKind.Restart, false, "no memory", 99_999, "") });
+        Decision failed = NodeDecisions.Decide(view.WithLastAction(new(ActionKind.Restart, false, "no memory", 99_999, "")));
         Assert.Empty(failed.Effects);
         Assert.Contains("no memory", failed.Reason);
         TestCluster paused = TestCluster.LedWith("""{"pause": true}""", "a", "b");
@@ -158,12 +157,12 @@ public sealed class RepairDecisionTests
         TestCluster cluster = TestCluster.Vacated("a", "b", "c");
         NodeView view = View(cluster, Standby, Server(Low));
         Assert.IsType<RestartAction>(Runs(NodeDecisions.Decide(view), "election.low-limits"));
-        Assert.Equal("election.stand", NodeDecisions.Decide(view with { Server = Server() }).Rule);
-        Decision failed = NodeDecisions.Decide(view with { LastAction = new(ActionKind.Restart, false, "no memory", 99_999, "") });
+        Assert.Equal("election.stand", NodeDecisions.Decide(view.WithServer(Server())).Rule);
+        Decision failed = NodeDecisions.Decide(view.WithLastAction(new(ActionKind.Restart, false, "no memory", 99_999, "")));
         Assert.IsType<DeclineElection>(Assert.IsType<Propose>(Assert.Single(failed.Effects)).Command);
         // It stood, and then replayed the change.
         cluster.Accept(cluster.Stand("b", 1000));
-        Decision withdrawn = NodeDecisions.Decide(view with { State = cluster.State });
+        Decision withdrawn = NodeDecisions.Decide(view.WithState(cluster.State));
         Assert.Contains(Low, Assert.IsType<WithdrawFromElection>(Assert.IsType<Propose>(Assert.Single(withdrawn.Effects)).Command).Reason);
     }
 
@@ -175,13 +174,11 @@ public sealed class RepairDecisionTests
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(B, cluster.State.Leader);
         cluster.Renew(1000);
-        NodeView view = View(cluster, Standby, Server(Low)) with
-        {
-            Lease = new(cluster.Lease.Epoch, 200_000, false),
-            RenewedEpoch = cluster.Lease.Epoch,
-        };
+        NodeView view = View(cluster, Standby, Server(Low))
+            .WithLease(new(cluster.Lease.Epoch, 200_000, false))
+            .WithRenewedEpoch(cluster.Lease.Epoch);
         var restart = Assert.IsType<RestartAction>(Runs(NodeDecisions.Decide(view), "leader.low-limits"));
         Assert.Null(restart.AsPrimaryUnder);
-        Assert.IsType<PromoteAction>(Runs(NodeDecisions.Decide(view with { Server = Server() }), "leader.promote"));
+        Assert.IsType<PromoteAction>(Runs(NodeDecisions.Decide(view.WithServer(Server())), "leader.promote"));
     }
 }

@@ -27,7 +27,7 @@ public sealed class ReplicaSourceTests
         cluster.Accept(new TouchMember(new(name), TestCluster.Report(name) with { ReplicationState = "streaming", TagsJson = tags }));
 
     private static NodeView View(TestCluster cluster, DataView data, NodeTraits? traits = null, ServerView? server = null) =>
-        TestCluster.Marked(cluster.View(B, server, data)) with { NowMs = Now, Traits = traits ?? new() };
+        TestCluster.Marked(cluster.View(B, server, data)).WithNowMs(Now).WithTraits(traits ?? new());
 
     private static PresentData Crashed { get; } = new(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), false, false, new(900));
 
@@ -41,7 +41,7 @@ public sealed class ReplicaSourceTests
         Tag(cluster, "c", """{"clonefrom":true}""");
         Tag(cluster, "d", """{"clonefrom":true}""");
         IEnumerable<NodeName> sources = Enumerable.Range(0, 64)
-            .Select(ms => Assert.IsType<CloneAction>(ActionIn(View(cluster, new NoData()) with { NowMs = Now + ms })).Source);
+            .Select(ms => Assert.IsType<CloneAction>(ActionIn(View(cluster, new NoData()).WithNowMs(Now + ms))).Source);
         Assert.Equal([C, D], sources.Distinct().Order().ToArray());
     }
 
@@ -98,11 +98,11 @@ public sealed class ReplicaSourceTests
         var keeps = new NodeTraits { ClonesOverData = true };
         CloneAction clone = Assert.IsType<CloneAction>(ActionIn(View(cluster, new UnfinishedData(UnfinishedWork.Clone), keeps)));
         Assert.Equal((A, DataTreatment.Remove), (clone.Source, clone.OverData?.Treatment));
-        NodeView asked = View(cluster, Crashed, keeps) with { Request = NodeRequest.Reinitialize };
+        NodeView asked = View(cluster, Crashed, keeps).WithRequest(NodeRequest.Reinitialize);
         Assert.NotNull(Assert.IsType<CloneAction>(ActionIn(asked)).OverData);
-        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked with { Traits = new() })));
+        Assert.Equal((DataTreatment.Remove, A), Permits.Of(ActionIn(asked.WithTraits(new()))));
         // Who wants the leader's own data wants a base backup, which needs an empty directory.
-        Assert.IsType<RemoveDataAction>(ActionIn(asked with { CloneFromLeader = true }));
+        Assert.IsType<RemoveDataAction>(ActionIn(asked.WithCloneFromLeader(true)));
         Assert.IsType<RemoveDataAction>(ActionIn(View(cluster, new UnfinishedData(UnfinishedWork.Initialization), keeps)));
     }
 
@@ -120,15 +120,15 @@ public sealed class ReplicaSourceTests
         Assert.NotEqual("election.restore", NodeDecisions.Decide(View(cluster, new NoData())).Rule);
         Assert.NotEqual("election.restore", NodeDecisions.Decide(View(cluster, new UnfinishedData(UnfinishedWork.Rewind), restores)).Rule);
         ActionResult failed = new(ActionKind.Clone, false, "no backup", Now, ActionContexts.ContextOf(cluster.State));
-        Assert.Equal("election.restore-failed", NodeDecisions.Decide(View(cluster, new NoData(), restores) with { LastAction = failed }).Rule);
+        Assert.Equal("election.restore-failed", NodeDecisions.Decide(View(cluster, new NoData(), restores).WithLastAction(failed)).Rule);
     }
 
     [Fact]
     public void Data_with_a_configuration_that_cannot_be_used_are_not_adopted()
     {
         TestCluster cluster = TestCluster.Registered("a", "b");
-        NodeView view = View(cluster, Crashed with { ShutDownCleanly = true }) with { BootstrapConfigProblem = "synchronous_mode is not in this version" };
+        NodeView view = View(cluster, Crashed with { ShutDownCleanly = true }).WithBootstrapConfigProblem("synchronous_mode is not in this version");
         Assert.Equal(("data.configuration", "synchronous_mode is not in this version"), (NodeDecisions.Decide(view).Rule, NodeDecisions.Decide(view).Reason));
-        Assert.Equal("init.claim", NodeDecisions.Decide(view with { BootstrapConfigProblem = null }).Rule);
+        Assert.Equal("init.claim", NodeDecisions.Decide(view.WithBootstrapConfigProblem(null)).Rule);
     }
 }

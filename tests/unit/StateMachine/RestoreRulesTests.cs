@@ -17,17 +17,15 @@ public sealed class RestoreRulesTests
     private static readonly NodeName A = new("a"), B = new("b");
     private static readonly RestoredData Restored = new(TestCluster.SystemIdentifier, new(2), [new(new(1), new(500))]);
 
-    private static NodeView Leader(TestCluster cluster) => cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), [])) with
-    {
-        NowMs = Now,
-        Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(900)),
-        Report = TestCluster.Report("a") with { Role = PostgresRole.Primary },
-        Lease = new(cluster.Lease.Epoch, Now + 10_000, false),
-        RenewedEpoch = cluster.Lease.Epoch,
-        MayBeWritable = true,
-        Request = NodeRequest.Restart,
-        Restored = Restored,
-    };
+    private static NodeView Leader(TestCluster cluster) => cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []))
+        .WithNowMs(Now)
+        .WithData(new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(900)))
+        .WithReport(TestCluster.Report("a") with { Role = PostgresRole.Primary })
+        .WithLease(new(cluster.Lease.Epoch, Now + 10_000, false))
+        .WithRenewedEpoch(cluster.Lease.Epoch)
+        .WithMayBeWritable(true)
+        .WithRequest(NodeRequest.Restart)
+        .WithRestored(Restored);
 
     [Fact]
     public void The_primary_restarts_with_restored_data_that_were_accepted()
@@ -45,7 +43,7 @@ public sealed class RestoreRulesTests
     public void Restored_data_that_the_log_could_not_record_are_refused_before_anything_stops(string config, uint timeline, ulong fork, string reason)
     {
         TestCluster cluster = TestCluster.LedWith(config, "a", "b", "c");
-        NodeView view = Leader(cluster) with { Restored = new(TestCluster.SystemIdentifier, new(timeline), [new(new(1), new(fork))]) };
+        NodeView view = Leader(cluster).WithRestored(new(TestCluster.SystemIdentifier, new(timeline), [new(new(1), new(fork))]));
         Assert.Contains(reason, Assert.IsType<RefuseRequest>(Assert.Single(NodeDecisions.Decide(view).Effects)).Reason);
     }
 
@@ -85,16 +83,14 @@ public sealed class RestoreRulesTests
         cluster.Accept(cluster.Stand("b", 500));
         cluster.Close();
         cluster.Promote(2, 1, 500);
-        NodeView back = Leader(cluster) with
-        {
-            Request = NodeRequest.None,
-            Restored = null,
-            Lease = null,
-            MayBeWritable = false,
-            Mark = mark,
-            Server = new ServerStopped(),
-            Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(2), false, true, new(600)) { History = [new(new(1), new(500))] },
-        };
+        NodeView back = Leader(cluster)
+            .WithRequest(NodeRequest.None)
+            .WithRestored(null)
+            .WithLease(null)
+            .WithMayBeWritable(false)
+            .WithMark(mark)
+            .WithServer(new ServerStopped())
+            .WithData(new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(2), false, true, new(600)) { History = [new(new(1), new(500))] });
         Assert.Equal("rejoin.clone", NodeDecisions.Decide(back).Rule);
     }
 

@@ -52,7 +52,7 @@ public sealed class RevertTests
         var data = new PresentData(TestCluster.Data(self.Value), TestCluster.SystemIdentifier, new(1), self != A, isClean, new(100)) { WalEnd = At(end) };
         NodeView view = cluster.View(self, server, data);
         if (cluster.State.Leader == self) view = TestCluster.Holding(view);
-        return view with { MissingWal = RevertRules.Missing(view) };
+        return view.WithMissingWal(RevertRules.Missing(view.Observed));
     }
 
     private static Effect EffectOf(NodeView view) => Assert.Single(NodeDecisions.Decide(view).Effects);
@@ -96,9 +96,9 @@ public sealed class RevertTests
     {
         TestCluster cluster = Led();
         Report(cluster, "a", 4000);
-        Assert.Null(RevertRules.Missing(View(cluster, A, 6000)));
+        Assert.Null(RevertRules.Missing(View(cluster, A, 6000).Observed));
         Report(cluster, "a", 4000, static report => report with { IsReverted = true });
-        Assert.Equal(At(5000), RevertRules.Missing(View(cluster, A, 6000)));
+        Assert.Equal(At(5000), RevertRules.Missing(View(cluster, A, 6000).Observed));
     }
 
     [Theory]
@@ -127,8 +127,8 @@ public sealed class RevertTests
     public void New_agent_waits_a_limited_time_for_the_positions_of_its_standbys()
     {
         NodeView view = View(Led(), A, 5000);
-        Assert.Equal("leader.await-standbys", NodeDecisions.Decide(view with { UnheardStandbys = (B, view.NowMs - 4_999) }).Rule);
-        Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(view with { UnheardStandbys = (B, view.NowMs - 5_000) }).Rule);
+        Assert.Equal("leader.await-standbys", NodeDecisions.Decide(view.WithUnheardStandbys((B, view.NowMs - 4_999))).Rule);
+        Assert.Equal("leader.restart-in-place", NodeDecisions.Decide(view.WithUnheardStandbys((B, view.NowMs - 5_000))).Rule);
     }
 
     [Fact]
@@ -145,7 +145,7 @@ public sealed class RevertTests
     {
         NodeView view = View(Led("""{"pause":true}"""), A, 3000);
         Assert.Empty(NodeDecisions.Decide(view).Effects);
-        Assert.IsType<RefuseRequest>(EffectOf(view with { Request = NodeRequest.Restart }));
+        Assert.IsType<RefuseRequest>(EffectOf(view.WithRequest(NodeRequest.Restart)));
     }
 
     [Fact]
@@ -286,7 +286,7 @@ public sealed class RevertTests
 
         var standby = new StandbyServer(new(2), new(9000), new(9000), null, false, [TestCluster.Fork(1, 5100)]);
         var data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(2), true, false, new(5200)) { WalEnd = At(9000, 2) };
-        NodeView view = cluster.View(B, standby, data) with { Mark = hasMark ? new(epoch, new(1)) : null };
+        NodeView view = cluster.View(B, standby, data).WithMark(hasMark ? new(epoch, new(1)) : null);
         cluster.Accept(Assert.IsType<Propose>(EffectOf(view)).Command);
         if (cluster.State.Vacancy is { } open) cluster.Accept(new CloseElection(open.Id));
     }
@@ -337,9 +337,9 @@ public sealed class RevertTests
         TestCluster cluster = TestCluster.Registered("a");
         cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         cluster.Accept(new ClaimInitialization(A, 0, true, 1, 30_000));
-        NodeView view = View(cluster, A, 5000, isClean: true) with { BootstrapConfigJson = """{"standby_cluster":{"host":"far"}}""" };
+        NodeView view = View(cluster, A, 5000, isClean: true).WithBootstrapConfigJson("""{"standby_cluster":{"host":"far"}}""");
         cluster.Accept(Assert.IsType<Propose>(EffectOf(view)).Command);
         Assert.True(cluster.State.IsStandbyCluster);
-        Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(EffectOf(view with { State = cluster.State })).Action);
+        Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(EffectOf(view.WithState(cluster.State))).Action);
     }
 }

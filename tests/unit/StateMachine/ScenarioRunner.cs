@@ -93,7 +93,7 @@ internal sealed class ScenarioRunner
     /// <summary>One turn of a node that sees its PostgreSQL so: what it decides, and what the log makes of what it proposes.</summary>
     private string Observe(NodeName node, Arguments args)
     {
-        if (!cores.TryGetValue(node, out NodeCore? core)) cores.Add(node, core = new(node, 100 + (ulong)cores.Count, NodeState.Empty));
+        if (!cores.TryGetValue(node, out NodeCore? core)) cores.Add(node, core = new(node, 100 + (ulong)cores.Count, NodeMemory.Empty));
         TimelineId timeline = new(args.Number("timeline", 1));
         Lsn end = args.Lsn("end");
         ServerView server = args.Plain[2] switch
@@ -106,15 +106,9 @@ internal sealed class ScenarioRunner
         var data = new PresentData(Data(args, node), TestCluster.SystemIdentifier, timeline, server is StandbyServer, args.Has("cleanly"), end)
         { History = History(args) };
         long nowMs = LocalMs + 1;
-        NodeOutput output = core.Step(new Observed
-        {
-            World = TestCluster.Marked(cluster.View(node, server, data)) with { NowMs = nowMs, MayBeWritable = server is PrimaryServer, IsManaged = true },
-            Own = TestCluster.PeerOf(node.Value),
-            Clock = clock,
-            StartedMs = 0,
-            LookedMs = nowMs,
-            UnderWay = ImmutableHashSet<Command>.Empty,
-        });
+        NodeOutput output = core.Step(TestCluster.Marked(cluster.View(node, server, data)).WithNowMs(nowMs)
+            .WithMayBeWritable(server is PrimaryServer).WithIsManaged(true)
+            .Seen(TestCluster.PeerOf(node.Value), clock, nowMs));
         var text = new StringBuilder($"{output.Decision!.Rule}: {output.Decision.Reason}\n");
         foreach (Effect effect in output.Effects) text.Append($"  does {(effect is RunAction run ? run.Action.Kind : effect.GetType().Name)}\n");
         foreach (Proposal proposal in output.Proposals)

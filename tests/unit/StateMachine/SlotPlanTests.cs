@@ -39,14 +39,12 @@ public sealed class SlotPlanTests
     private static ReplicationSlot Slot(string name, ulong? restart = 1000, bool active = false) =>
         new(name, true, null, null, active, restart is { } at ? new Lsn(at) : null, null, "reserved");
 
-    private static NodeView View(TestCluster cluster, string self, params ReplicationSlot[] slots) => cluster.View(new(self), data: new NoData()) with
-    {
-        NowMs = 1,
-        Server = cluster.State.Leader?.Value == self
+    private static NodeView View(TestCluster cluster, string self, params ReplicationSlot[] slots) => cluster.View(new(self), data: new NoData())
+        .WithNowMs(1)
+        .WithServer(cluster.State.Leader?.Value == self
             ? new PrimaryServer(new(1), End.As<WriteEnd>(), new(1), new(900), [])
-            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []),
-        Slots = [.. slots],
-    };
+            : new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []))
+        .WithSlots([.. slots]);
 
     private static string Plan(NodeView view) => string.Join("; ", SlotPlan.Of(view).Select(static duty =>
         $"{duty.Name} {duty.Step.ToString().ToLowerInvariant()} {duty.Rule}{(duty.Position.IsValid ? $" to {duty.Position.Value}" : "")}"));
@@ -61,8 +59,8 @@ public sealed class SlotPlanTests
         // What b has not fetched is kept where b will come for it, and moved along where it would come after a failover.
         Assert.Equal("b keep Needed; c keep Needed", Plan(View(cluster, "a", Slot("b"), Slot("c", active: true))));
         Assert.Equal("a keep Needed; b advance Position to 1500", Plan(View(cluster, "c", Slot("a"), Slot("b"))));
-        Assert.Equal("", Plan(View(cluster, "b", Slot("a")) with { Server = new ServerStopped() }));
-        Assert.Equal("", Plan(View(cluster, "b", Slot("a")) with { Traits = new() { FailoverPriority = 0 }, Slots = [] }));
+        Assert.Equal("", Plan(View(cluster, "b", Slot("a")).WithServer(new ServerStopped())));
+        Assert.Equal("", Plan(View(cluster, "b", Slot("a")).WithTraits(new() { FailoverPriority = 0 }).WithSlots([])));
     }
 
     [Fact]
@@ -73,7 +71,7 @@ public sealed class SlotPlanTests
         Assert.Equal("b keep Needed; c drop Former", Plan(View(cluster, "a", Slot("b"), Slot("c"))));
         Assert.Equal("a keep Needed; c drop Former", Plan(View(cluster, "b", Slot("a"), Slot("c"))));
         Assert.Equal("b keep Needed; c keep InUse", Plan(View(cluster, "a", Slot("b"), Slot("c", active: true))));
-        Assert.Equal("b keep Needed; c keep Former", Plan(View(cluster, "a", Slot("b"), Slot("c")) with { StateIsCurrent = false }));
+        Assert.Equal("b keep Needed; c keep Former", Plan(View(cluster, "a", Slot("b"), Slot("c")).WithStateIsCurrent(false)));
         cluster.Accept(new PatchConfig("""{"ignore_slots":[{"name":"c","type":"physical"}]}""", 0));
         Assert.Equal("b keep Needed; c keep Ignored", Plan(View(cluster, "a", Slot("b"), Slot("c"))));
         cluster.Accept(new PatchConfig("""{"ignore_slots":null,"pause":true}""", 0));
@@ -131,7 +129,7 @@ public sealed class SlotPlanTests
         Decision decision = NodeDecisions.Decide(view);
         Assert.Equal("leader.checkpoint", decision.Rule);
         Assert.True(SlotPlan.IsDue(view, decision));
-        Assert.False(SlotPlan.IsDue(view with { IsOutdated = true }, decision));
+        Assert.False(SlotPlan.IsDue(view.WithIsOutdated(true), decision));
         Assert.False(SlotPlan.IsDue(View(cluster, "b"), decision));
     }
 
@@ -157,7 +155,7 @@ public sealed class SlotPlanTests
         Assert.Equal("b keep Needed; c free Xmin", Plan(View(cluster, "a", Slot("b"), holding)));
         Assert.Equal("a keep Needed; c keep Needed", Plan(View(cluster, "b", Slot("a"), holding)));
         // A node that never leads keeps WAL for its own cascade only.
-        Assert.Equal("a drop Former; c keep Needed", Plan(View(cluster, "b", Slot("a"), Slot("c")) with { Traits = new() { FailoverPriority = 0 } }));
+        Assert.Equal("a drop Former; c keep Needed", Plan(View(cluster, "b", Slot("a"), Slot("c")).WithTraits(new() { FailoverPriority = 0 })));
         // Its source is gone: it comes to the primary.
         cluster.Silence("b");
         Assert.Equal("b keep Needed; c keep Needed", Plan(View(cluster, "a", Slot("b"), Slot("c"))));
@@ -174,7 +172,7 @@ public sealed class SlotPlanTests
         NodeView former = View(cluster, "a", Slot("b") with { Xmin = 700 }, Slot("c") with { CatalogXmin = 701 });
         Assert.Equal("b keep Xmin; c keep Xmin", Plan(former));
         cluster.Promote(2, 1, 1500);
-        Assert.Equal("b free Xmin; c free Xmin", Plan(former with { State = cluster.State }));
+        Assert.Equal("b free Xmin; c free Xmin", Plan(former.WithState(cluster.State)));
     }
 
     /// <summary>
@@ -184,12 +182,13 @@ public sealed class SlotPlanTests
     public void Vacuum_waits_for_an_absent_member_for_a_ttl()
     {
         TestCluster cluster = Cluster();
-        NodeView view = View(cluster, "a", Slot("b") with { Xmin = 700 }, Slot("c") with { Xmin = 700, CatalogXmin = 690 }) with { NowMs = 50_000 };
-        SlotWatch watch = SlotWatch.None.Observe([view.Slots[0] with { Active = true }, view.Slots[1]], 20_000).Observe(view.Slots, 40_001);
-        Assert.Equal("b keep Needed; c keep Needed", Plan(view with { SlotWatch = watch }));
-        Assert.Equal("b free Away; c keep Needed", Plan(view with { SlotWatch = watch, NowMs = 50_001 }));
+        NodeView view = View(cluster, "a", Slot("b") with { Xmin = 700 }, Slot("c") with { Xmin = 700, CatalogXmin = 690 }).WithNowMs(50_000);
+        SlotWatch watch = SlotWatch.None.Observe([view.Observed.Slots.All[0] with { Active = true }, view.Observed.Slots.All[1]], 20_000)
+            .Observe(view.Observed.Slots.All, 40_001);
+        Assert.Equal("b keep Needed; c keep Needed", Plan(view.WithSlotWatch(watch)));
+        Assert.Equal("b free Away; c keep Needed", Plan(view.WithSlotWatch(watch).WithNowMs(50_001)));
         Assert.Equal("b keep Needed; c keep Needed; patroni_raft_keeper drop Keeper",
-            Plan(view with { Slots = [Slot("b"), Slot("c"), Slot(SlotPlan.Keeper)] }));
+            Plan(view.WithSlots([Slot("b"), Slot("c"), Slot(SlotPlan.Keeper)])));
     }
 
     [Fact]
@@ -216,7 +215,7 @@ public sealed class SlotPlanTests
         cluster.Accept(new PatchConfig("""{"slots":{"barman":0}}""", 0));
         NodeView leader = View(cluster, "a", Slot("b"), Slot("barman", 1200));
         Assert.Equal("b drop Former; barman keep Needed", Plan(leader));
-        cluster.Accept(RoutineProposals.Renewal(leader with { NowMs = 100_000 }, RoutineMemory.Empty)!);
+        cluster.Accept(RoutineProposals.Renewal(leader.WithNowMs(100_000), RoutineMemory.Empty)!);
         Assert.Equal("barman advance Position to 1200", Plan(View(cluster, "b", Slot("barman"))));
         Assert.Equal([new("barman", new(1200))], SlotPositions.OfCluster(cluster.State).ToArray());
         Assert.Empty(SlotPositions.Retained(cluster.State));
@@ -268,13 +267,11 @@ public sealed class SlotPlanTests
         TestCluster cluster = Cluster();
         Tell(cluster, "b", 1900);
         Assert.Equal("a keep Needed; b advance Position to 1900", Plan(View(cluster, "c", Slot("a"), Slot("b"))));
-        Assert.Equal("a keep Needed; b keep Needed", Plan(View(cluster, "c", Slot("a"), Slot("b")) with { StateIsCurrent = false }));
+        Assert.Equal("a keep Needed; b keep Needed", Plan(View(cluster, "c", Slot("a"), Slot("b")).WithStateIsCurrent(false)));
         // Behind another site WAL of a new timeline comes before the log hears of it.
         Assert.Equal("a keep Needed; b advance Position to 1700",
-            Plan(View(cluster, "c", Slot("a"), Slot("b")) with
-            {
-                Server = new StandbyServer(new(2), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, [TestCluster.Fork(1, 1700)]),
-            }));
+            Plan(View(cluster, "c", Slot("a"), Slot("b"))
+                .WithServer(new StandbyServer(new(2), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, [TestCluster.Fork(1, 1700)]))));
 
         cluster.Renew(1950);
         Assert.StartsWith("a advance Position to 1950; ", Plan(View(cluster, "c", Slot("a"), Slot("b"))));
@@ -291,24 +288,23 @@ public sealed class SlotPlanTests
         TestCluster cluster = Cluster("""{"slots":{"barman":{"type":"physical"},"far":0,"c":0,"there":{"type":"physical","cluster_type":"standby"}}}""");
         Assert.Equal("b create Missing; barman create Missing; c create Missing; far create Missing", Plan(View(cluster, "a")));
         NodeView leader = View(cluster, "a", Slot("b"), Slot("barman", 1200), Slot("c"), Slot("far", null));
-        RenewLeader renewal = RoutineProposals.Renewal(leader with { NowMs = 100_000 }, RoutineMemory.Empty)!;
+        RenewLeader renewal = RoutineProposals.Renewal(leader.WithNowMs(100_000), RoutineMemory.Empty)!;
         Assert.Equal([new("barman", new(1200)), new("c", new(1000))], renewal.Slots.ToArray());
         Assert.Equal(renewal, renewal with { Slots = [.. renewal.Slots] });
         cluster.Accept(renewal);
         Assert.Equal("a advance Position to 2000; barman advance Position to 1200; c keep Needed; far keep Unready",
             Plan(View(cluster, "b", Slot("a"), Slot("barman"), Slot("c"), Slot("far"))));
         // PostgreSQL cannot move it beyond what is replayed here.
-        NodeView behind = View(cluster, "b", Slot("a"), Slot("barman"), Slot("c"), Slot("far")) with
-        { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), new(1100), A, true, []) };
+        NodeView behind = View(cluster, "b", Slot("a"), Slot("barman"), Slot("c"), Slot("far")).WithServer(new StandbyServer(new(1), End.As<ProvenEnd>(), new(1100), A, true, []));
         Assert.Contains("barman advance Position to 1100", Plan(behind));
         Assert.Contains("barman keep Unready", Plan(View(cluster, "b", Slot("barman", 1300))));
         Assert.Contains("barman advance Position to 1900",
-            Plan(behind with { Server = new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, []), ToldSlots = [new("barman", new(1900))] }));
+            Plan(behind.WithServer(new StandbyServer(new(1), End.As<ProvenEnd>(), End.As<ReplayEnd>(), A, true, [])).WithToldSlots([new("barman", new(1900))])));
         // A member whose slot is permanent keeps it however long it is away.
         cluster.Silence("c");
         cluster.Accept(new ReleaseMemberSlot(C, cluster.State.Members[C].LastTouchIndex));
         Assert.Contains("c keep Needed", Plan(View(cluster, "a", Slot("b"), Slot("barman"), Slot("c"), Slot("far"))));
-        Assert.Equal("barman drop Former", Plan(View(cluster, "b", Slot("barman")) with { Traits = new() { FailoverPriority = 0 } }));
+        Assert.Equal("barman drop Former", Plan(View(cluster, "b", Slot("barman")).WithTraits(new() { FailoverPriority = 0 })));
         cluster.Accept(new PatchConfig("""{"slots":{"barman":null}}""", 0));
         Assert.Contains("barman drop Former", Plan(View(cluster, "b", Slot("barman"))));
     }
@@ -318,16 +314,16 @@ public sealed class SlotPlanTests
     public void The_slot_of_a_former_primary_is_no_copy_that_began_late()
     {
         TestCluster cluster = Cluster("""{"slots":{"barman":0}}""");
-        cluster.Accept(RoutineProposals.Renewal(View(cluster, "a", Slot("barman", 1200)) with { NowMs = 100_000 }, RoutineMemory.Empty)!);
+        cluster.Accept(RoutineProposals.Renewal(View(cluster, "a", Slot("barman", 1200)).WithNowMs(100_000), RoutineMemory.Empty)!);
         NodeView former = View(cluster, "b", Slot("barman", 1300));
         Assert.Contains("barman keep Unready", Plan(former));
         SlotWatch watch = SlotWatch.None.Observe(View(cluster, "a").Server, [Slot("barman", 1250)], 1).Observe(new ServerStopped(), [], 1)
-            .Observe(former.Server, former.Slots, 1);
-        Assert.Contains("barman keep Needed", Plan(former with { SlotWatch = watch }));
+            .Observe(former.Server, former.Observed.Slots.All, 1);
+        Assert.Contains("barman keep Needed", Plan(former.WithSlotWatch(watch)));
         // One that is made there later, after pg_rewind for example, is.
         Assert.Contains("barman keep Unready",
-            Plan(View(cluster, "b", Slot("barman", 1301)) with { SlotWatch = watch.Observe(former.Server, [Slot("barman", 1301)], 1) }));
-        Assert.Contains("barman keep Unready", Plan(former with { SlotWatch = SlotWatch.None.Observe(former.Server, former.Slots, 1) }));
+            Plan(View(cluster, "b", Slot("barman", 1301)).WithSlotWatch(watch.Observe(former.Server, [Slot("barman", 1301)], 1))));
+        Assert.Contains("barman keep Unready", Plan(former.WithSlotWatch(SlotWatch.None.Observe(former.Server, former.Observed.Slots.All, 1))));
     }
 
     [Fact]
@@ -339,7 +335,7 @@ public sealed class SlotPlanTests
         Assert.Equal("b keep Needed; c keep Needed; feed keep Unknown; mine keep Unknown; sync keep Server", Plan(view));
         cluster.Accept(new PatchConfig("""{"drop_unknown_slots":true,"ignore_slots":[{"plugin":"pgoutput","database":"shop"}]}""", 0));
         Assert.Equal("b keep Needed; c keep Needed; feed keep Ignored; mine drop Former; sync keep Ignored",
-            Plan(view with { State = cluster.State }));
+            Plan(view.WithState(cluster.State)));
     }
 
     [Fact]
@@ -347,9 +343,9 @@ public sealed class SlotPlanTests
     {
         DiskHealth full = DiskHealth.Of("data directory", DiskHealth.DataBytes).Observe(new(1, 2, 100, ""), 2, 5_000);
         TestCluster cluster = Cluster("""{"slots":{"barman":0}}""");
-        NodeView view = View(cluster, "a", Slot("b"), Slot("barman"), Slot("c", active: true)) with { Disks = DiskView.Healthy with { Data = full } };
+        NodeView view = View(cluster, "a", Slot("b"), Slot("barman"), Slot("c", active: true)).WithDisks(DiskView.Healthy with { Data = full });
         Assert.Equal("b advance GivenUp to 2000; barman keep Needed; c keep Needed", Plan(view));
-        Assert.StartsWith("inactive replication slot barman retains WAL", SlotRules.Trouble(view, full));
-        Assert.Empty(SlotRules.Trouble(view with { Slots = [Slot("b"), Slot("barman", 1900)] }, full));
+        Assert.StartsWith("inactive replication slot barman retains WAL", SlotRules.Trouble(view.Observed, full));
+        Assert.Empty(SlotRules.Trouble(view.WithSlots([Slot("b"), Slot("barman", 1900)]).Observed, full));
     }
 }

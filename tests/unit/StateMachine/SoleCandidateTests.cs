@@ -35,6 +35,6 @@ public sealed class SoleCandidateTests
     private string Decide(string name, ulong received, ulong replayed, bool isOld)
     {
         var server = new StandbyServer(new(1), new(received), new(replayed), new NodeName("a"), false, []);
-        return NodeDecisions.Decide(TestCluster.Marked(cluster.View(new(name), server)) with { SeenBeforeVacancy = isOld }).Rule.Id;
+        return NodeDecisions.Decide(TestCluster.Marked(cluster.View(new(name), server)).WithSeenBeforeVacancy(isOld)).Rule.Id;
     }
 }

@@ -34,11 +34,11 @@ public sealed class StallTests
         for (int i = 0; i < seconds; i++)
         {
             nowMs += stepMs;
-            view = TestCluster.Holding(cluster.View(A, server(i), Data) with { NowMs = nowMs, UnixNowMs = cluster.NowMs, LeaseAtMs = nowMs });
-            view = view with { State = view.State with { Events = view.State.Events.AddRange(earlierStalls) } };
-            tracker = tracker.Observe(view, new(cluster.Lease.Epoch, answer) { IsBusy = isBusy }, nowMs, nowMs);
+            view = TestCluster.Holding(cluster.View(A, server(i), Data).WithNowMs(nowMs).WithUnixNowMs(cluster.NowMs).WithLeaseAtMs(nowMs));
+            view = view.WithState(view.State with { Events = view.State.Events.AddRange(earlierStalls) });
+            tracker = tracker.Observe(view.Observed, new(cluster.Lease.Epoch, answer) { IsBusy = isBusy }, nowMs, nowMs);
         }
-        return view! with { Stall = tracker };
+        return view!.WithStall(tracker);
     }
 
     private void CannotReach(params string[] names)
@@ -126,7 +126,7 @@ public sealed class StallTests
     [Fact]
     public void Agent_that_ends_does_not_wait_for_the_clean_stop_of_a_hung_primary()
     {
-        NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent) with { ShutdownRequested = true };
+        NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent).WithShutdownRequested(true);
         Assert.IsType<Fence>(Assert.Single(NodeDecisions.Decide(view).Effects));
     }
 
@@ -141,7 +141,7 @@ public sealed class StallTests
     [Fact]
     public void Long_crash_recovery_and_slow_flushes_are_no_stall()
     {
-        Assert.Equal(StallCause.None, Run(60, static _ => new ServerStarting(0), PortAnswer.Silent).Stall.Cause);
+        Assert.Equal(StallCause.None, Run(60, static _ => new ServerStarting(0), PortAnswer.Silent).Memory.Stall.Cause);
         Assert.False(StallRules.IsEstablished(Run(60, static i => Primary(Idle with { WaitsForWal = true, FlushLsn = new(1000 + (ulong)(i / 10)) }))));
         Assert.True(StallRules.FailsOver(Run(17, static _ => Primary(Idle with { WaitsForWal = true }))));
     }
@@ -150,9 +150,9 @@ public sealed class StallTests
     public void Primary_is_unreachable_only_when_every_standby_says_so_and_it_is_not_busy()
     {
         CannotReach("b");
-        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle)).Stall.Cause);
+        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle)).Memory.Stall.Cause);
         CannotReach("c");
-        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle), isBusy: true).Stall.Cause);
+        Assert.Equal(StallCause.None, Run(30, static _ => Primary(Idle), isBusy: true).Memory.Stall.Cause);
         // Autovacuum takes a transaction ID, but it is no client.
         Assert.True(StallRules.FailsOver(Run(16, static i => Primary(Idle with { CompletedXid = 700 + i }))));
     }
@@ -176,7 +176,7 @@ public sealed class StallTests
     [Fact]
     public void Five_crashes_within_a_minute_are_a_loop_and_rare_ones_are_not()
     {
-        Assert.Equal(StallCause.None, Run(200, static i => Primary(Idle with { Run = 1 + (i / 20) })).Stall.Cause);
+        Assert.Equal(StallCause.None, Run(200, static i => Primary(Idle with { Run = 1 + (i / 20) })).Memory.Stall.Cause);
         NodeView view = Run(10, static i => Primary(Idle with { Run = 100 + (i / 2) }));
         Assert.Equal("stall.stop", NodeDecisions.Decide(view).Rule);
     }
@@ -200,7 +200,7 @@ public sealed class StallTests
             1 => new ServerStarting(nowMs),
             _ => Primary(Idle with { Run = i }) with { SharedMemoryId = i / 3 },
         });
-        Assert.Equal((4, StallCause.None), (view.Stall.CrashesMs.Count, view.Stall.Cause));
+        Assert.Equal((4, StallCause.None), (view.Memory.Stall.CrashesMs.Count, view.Memory.Stall.Cause));
     }
 
     private void StalledBefore(int failovers, long agoMs)

@@ -44,15 +44,13 @@ public sealed class StandbyClusterTests
     private static StandbyServer Standby(uint timeline, ulong end, NodeName? upstream, params ImmutableArray<TimelineFork> history) =>
         new(new(timeline), new(end), new(end), upstream, upstream is not null, history);
 
-    private NodeView View(NodeName node, DataView data, ServerView server) => Marked(cluster.View(node, server, data)) with
-    {
-        NowMs = Now,
-        UnixNowMs = 2_000_000_000_000,
-        MayBeWritable = server is PrimaryServer,
-        IsManaged = true,
-        Lease = cluster.State.Leader == node ? new(cluster.Lease.Epoch, Now + 5000, false) : null,
-        RenewedEpoch = cluster.State.Leader == node && cluster.Lease.OwnRenewal ? cluster.Lease.Epoch : default,
-    };
+    private NodeView View(NodeName node, DataView data, ServerView server) => Marked(cluster.View(node, server, data))
+        .WithNowMs(Now)
+        .WithUnixNowMs(2_000_000_000_000)
+        .WithMayBeWritable(server is PrimaryServer)
+        .WithIsManaged(true)
+        .WithLease(cluster.State.Leader == node ? new(cluster.Lease.Epoch, Now + 5000, false) : null)
+        .WithRenewedEpoch(cluster.State.Leader == node && cluster.Lease.OwnRenewal ? cluster.Lease.Epoch : default);
 
     private static PrimaryServer Primary(uint timeline) => new(new(timeline), new(2000), new(timeline), new(1900), []);
 
@@ -76,12 +74,12 @@ public sealed class StandbyClusterTests
 
         // Until then it leads as before, and what did not stop cleanly is recovered first.
         NodeView runs = View(A, Held(A, 1, 1900, false, false), Primary(1));
-        Assert.Equal("demotion.archive", NodeDecisions.Decide(runs with { ArchiveWaiting = 7 }).Rule);
+        Assert.Equal("demotion.archive", NodeDecisions.Decide(runs.WithArchiveWaiting(7)).Rule);
         // One file that waits may be the newest, or the one that no archive_command takes.
-        Assert.Equal("demotion.stop", NodeDecisions.Decide(runs with { ArchiveWaiting = 1 }).Rule);
+        Assert.Equal("demotion.stop", NodeDecisions.Decide(runs.WithArchiveWaiting(1)).Rule);
         Assert.Equal("demotion.archive",
             NodeDecisions.Decide(
-                runs with { ArchiveWaiting = 1, LastAction = new(ActionKind.Stop, false, "not archived", 0, ActionContexts.ContextOf(cluster.State)) }).Rule);
+                runs.WithArchiveWaiting(1).WithLastAction(new(ActionKind.Stop, false, "not archived", 0, ActionContexts.ContextOf(cluster.State)))).Rule);
         Assert.IsType<StartPrimaryAction>(ActionOf(NodeDecisions.Decide(View(A, Held(A, 1, 1900, false, false), new ServerStopped()))));
 
         var end = Assert.IsType<FollowRemote>(CommandOf(NodeDecisions.Decide(View(A, Held(A, 1, 2000, false), new ServerStopped()))));
@@ -102,9 +100,9 @@ public sealed class StandbyClusterTests
         cluster.Accept(new PatchConfig(Section, 0));
         NodeView stopped = View(A, Held(A, 1, 2000, false), new ServerStopped());
         Assert.IsType<FollowRemote>(CommandOf(NodeDecisions.Decide(stopped)));
-        Assert.IsType<RefuseRequest>(Assert.Single(NodeDecisions.Decide(stopped with { Request = NodeRequest.Restart }).Effects));
+        Assert.IsType<RefuseRequest>(Assert.Single(NodeDecisions.Decide(stopped.WithRequest(NodeRequest.Restart)).Effects));
         // One that did not stop cleanly has told no end.
-        NodeView crashed = View(A, Held(A, 1, 1900, false, false), new ServerStopped()) with { Request = NodeRequest.Restart };
+        NodeView crashed = View(A, Held(A, 1, 1900, false, false), new ServerStopped()).WithRequest(NodeRequest.Restart);
         Assert.IsType<RestartAction>(ActionOf(NodeDecisions.Decide(crashed)));
     }
 
@@ -149,10 +147,10 @@ public sealed class StandbyClusterTests
     {
         TestCluster young = Registered("a", "b");
         long claim = young.Accept(new ClaimInitialization(A, 0, false, 2, 30_000)).Index;
-        NodeView view = View(A, new NoData(), new ServerStopped()) with
-        { State = young.State, BootstrapConfigJson = Section, Lease = null, RenewedEpoch = default };
+        NodeView view = View(A, new NoData(), new ServerStopped()).WithState(young.State).WithBootstrapConfigJson(Section)
+            .WithLease(null).WithRenewedEpoch(default);
         Assert.Equal("far", Assert.IsType<InitializeAction>(ActionOf(NodeDecisions.Decide(view))).StandbyOf!.Remote!.Host);
-        Assert.Null(Assert.IsType<InitializeAction>(ActionOf(NodeDecisions.Decide(view with { BootstrapConfigJson = "{}" }))).StandbyOf);
+        Assert.Null(Assert.IsType<InitializeAction>(ActionOf(NodeDecisions.Decide(view.WithBootstrapConfigJson("{}")))).StandbyOf);
         foreach (string name in new[] { "a", "b" })
             young.Accept(new TouchMember(new(name), new() { FeatureLevel = FeatureLevels.SupportedFeatureLevel }));
         young.Accept(new CompleteInitialization(claim, A, SystemIdentifier, false, Section));
@@ -189,7 +187,7 @@ public sealed class StandbyClusterTests
         Assert.Equal("standby.history", NodeDecisions.Decide(View(A, Held(A, 4, 2000), Standby(4, 2200, RemotePrimary.Name))).Rule);
         cluster.Accept(CommandOf(NodeDecisions.Decide(View(A, Held(A, 4, 2000), Standby(4, 2200, RemotePrimary.Name, Fork(1, 2100), Fork(3, 2150))))));
         Assert.Equal((new TimelineId(4), 2), (cluster.State.LatestPromotion!.Timeline, cluster.State.History.Length));
-        Decision behind = NodeDecisions.Decide(View(B, Held(B, 1, 2000), Standby(1, 2050, A)) with { FollowMark = new(new(1, 1), new(1), 0) });
+        Decision behind = NodeDecisions.Decide(View(B, Held(B, 1, 2000), Standby(1, 2050, A)).WithFollowMark(new(new(1, 1), new(1), 0)));
         Assert.Equal(A, Assert.IsType<FollowAction>(ActionOf(behind)).Upstream);
         Assert.Equal("follow.steady", NodeDecisions.Decide(View(B, Held(B, 4, 2000), Standby(4, 2200, A))).Rule);
     }
@@ -199,18 +197,16 @@ public sealed class StandbyClusterTests
     {
         Demote();
         Lead(4, Fork(1, 2100), Fork(3, 2150));
-        NodeView stuck = View(B, Held(B, 4, 2200), Standby(4, 2200, A)) with { BadRecord = "recovery stops over a bad record" };
+        NodeView stuck = View(B, Held(B, 4, 2200), Standby(4, 2200, A)).WithBadRecord("recovery stops over a bad record");
         Assert.Equal(("standby.diverged", 0), (NodeDecisions.Decide(stuck).Rule, NodeDecisions.Decide(stuck).Effects.Length));
         NodeView ahead = View(B, Held(B, 1, 2120), new ServerStopped());
         Assert.Equal(RemotePrimary.Name, Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(ahead))).Leader);
-        Assert.Empty(NodeDecisions.Decide(ahead with { Traits = new() { UsePgRewind = false, RemoveDataOnDivergedTimelines = true } }).Effects);
+        Assert.Empty(NodeDecisions.Decide(ahead.WithTraits(new() { UsePgRewind = false, RemoveDataOnDivergedTimelines = true })).Effects);
         Assert.Empty(
             NodeDecisions.Decide(
-                ahead with
-                {
-                    Traits = new() { RemoveDataOnRewindFailure = true },
-                    LastAction = new(ActionKind.Rewind, false, "no", Now - 10, ActionContexts.ContextOf(cluster.State))
-                }).Effects);
+                ahead
+                    .WithTraits(new() { RemoveDataOnRewindFailure = true })
+                    .WithLastAction(new(ActionKind.Rewind, false, "no", Now - 10, ActionContexts.ContextOf(cluster.State)))).Effects);
     }
 
     /// <summary>
@@ -222,13 +218,13 @@ public sealed class StandbyClusterTests
         Demote();
         Lead(1);
         var sight = new RemoteSight(SystemIdentifier, new(2), new(2500), [Fork(1, 2050)], true, cluster.Lease.Epoch, Now - 10);
-        NodeView runs = View(A, Held(A, 1, 2100), Standby(1, 2100, RemotePrimary.Name) with { IsStreaming = false }) with { Remote = sight };
+        NodeView runs = View(A, Held(A, 1, 2100), Standby(1, 2100, RemotePrimary.Name) with { IsStreaming = false }).WithRemote(sight);
         Assert.IsType<StopAction>(ActionOf(NodeDecisions.Decide(runs)));
-        NodeView stopped = runs with { Server = new ServerStopped() };
+        NodeView stopped = runs.WithServer(new ServerStopped());
         var rewind = Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(stopped)));
-        Assert.Equal("action.running", NodeDecisions.Decide(stopped with { RunningAction = ActionKind.Rewind, CopiedLeader = rewind.CopiedLeader }).Rule);
+        Assert.Equal("action.running", NodeDecisions.Decide(stopped.WithRunningAction(ActionKind.Rewind).WithCopiedLeader(rewind.CopiedLeader)).Rule);
         Assert.Equal("standby.start",
-            NodeDecisions.Decide(stopped with { LastAction = new(ActionKind.Rewind, true, "", Now - 10, ActionContexts.ContextOf(cluster.State)) }).Rule);
+            NodeDecisions.Decide(stopped.WithLastAction(new(ActionKind.Rewind, true, "", Now - 10, ActionContexts.ContextOf(cluster.State)))).Rule);
     }
 
     [Fact]
@@ -238,7 +234,7 @@ public sealed class StandbyClusterTests
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(3), [Fork(1, 1500), Fork(2, 1800)]));
         var other = new RemoteSight(SystemIdentifier, new(4), new(1900), [Fork(1, 1500), Fork(2, 1700)], false, cluster.Lease.Epoch, Now - 10);
         StandbyServer standby = Standby(3, 2000, RemotePrimary.Name, Fork(1, 1500), Fork(2, 1800)) with { IsStreaming = false };
-        Decision told = NodeDecisions.Decide(View(A, Held(A, 3, 2000), standby) with { Remote = other });
+        Decision told = NodeDecisions.Decide(View(A, Held(A, 3, 2000), standby).WithRemote(other));
         Assert.Equal(("standby.diverged", 0), (told.Rule, told.Effects.Length));
     }
 
@@ -249,11 +245,11 @@ public sealed class StandbyClusterTests
         Demote();
         cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(3), [Fork(1, 1500), Fork(2, 1800)]));
         var behind = new RemoteSight(SystemIdentifier, new(2), new(1700), [Fork(1, 1500)], false, cluster.Lease.Epoch, Now - 10);
-        NodeView view = View(A, Held(A, 3, 2000), new ServerStopped()) with { Remote = behind };
+        NodeView view = View(A, Held(A, 3, 2000), new ServerStopped()).WithRemote(behind);
         Assert.Equal("standby.start", NodeDecisions.Decide(view).Rule);
-        Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(view with { Remote = behind with { IsWritable = true } })));
+        Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(view.WithRemote(behind with { IsWritable = true }))));
         // Seen before this cluster had a primary of its own.
-        Assert.Equal("standby.start", NodeDecisions.Decide(view with { Remote = behind with { IsWritable = true, Epoch = new(1, 1) } }).Rule);
+        Assert.Equal("standby.start", NodeDecisions.Decide(view.WithRemote(behind with { IsWritable = true, Epoch = new(1, 1) })).Rule);
     }
 
     [Fact]
@@ -311,15 +307,13 @@ public sealed class StandbyClusterTests
                 [new ServerStopped(), Standby(timeline, last, null, [.. history]), Standby(timeline, last, A, [.. history]), new ServerStarting(0),
                     Primary(timeline)];
             foreach (ServerView server in servers)
-                yield return View(node, data, server) with
-                {
-                    State = state,
-                    Lease = leads ? new(state.Lease!.Epoch, Now + 5000, false) : null,
-                    RenewedEpoch = leads ? state.Lease!.Epoch : default,
-                    FollowMark = followed,
-                    Mark = mark,
-                    Traits = new() { RemoveDataOnRewindFailure = true, RemoveDataOnDivergedTimelines = true, UsePgRewind = last != 2120 },
-                };
+                yield return View(node, data, server)
+                    .WithState(state)
+                    .WithLease(leads ? new(state.Lease!.Epoch, Now + 5000, false) : null)
+                    .WithRenewedEpoch(leads ? state.Lease!.Epoch : default)
+                    .WithFollowMark(followed)
+                    .WithMark(mark)
+                    .WithTraits(new() { RemoveDataOnRewindFailure = true, RemoveDataOnDivergedTimelines = true, UsePgRewind = last != 2120 });
         }
     }
 
@@ -354,8 +348,8 @@ public sealed class StandbyClusterTests
 
         // The timelines that came from the other site meanwhile are no reason to doubt anybody.
         Assert.Equal("follow.start",
-            NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { FollowMark = followed with { Timeline = new(1) } }).Rule);
-        Assert.Equal("follow.start", NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()) with { FollowMark = new(new(1, 8), new(1), 0) }).Rule);
+            NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()).WithFollowMark(followed with { Timeline = new(1) })).Rule);
+        Assert.Equal("follow.start", NodeDecisions.Decide(View(B, Held(B, 4, 2300), new ServerStopped()).WithFollowMark(new(new(1, 8), new(1), 0))).Rule);
     }
 
     /// <summary>
@@ -379,10 +373,10 @@ public sealed class StandbyClusterTests
         Assert.True(cluster.State is { Following: null, Leadership: Elected } && cluster.State.Leader == B);
         cluster.Promote(5, 4, 2200);
 
-        NodeView back = View(A, Held(A, 5, 2300) with { NewestWal = new(5), History = [Fork(1, 2100), Fork(4, 2200)] }, new ServerStopped()) with
-        { FollowMark = followed };
+        NodeView back = View(A, Held(A, 5, 2300) with { NewestWal = new(5), History = [Fork(1, 2100), Fork(4, 2200)] }, new ServerStopped())
+            .WithFollowMark(followed);
         Assert.Equal("rejoin.clone", NodeDecisions.Decide(back).Rule);
-        Assert.Equal("follow.start", NodeDecisions.Decide(back with { Data = Held(A, 4, 2200) with { NewestWal = new(4) } }).Rule);
+        Assert.Equal("follow.start", NodeDecisions.Decide(back.WithData(Held(A, 4, 2200) with { NewestWal = new(4) })).Rule);
     }
 
     [Fact]
@@ -393,26 +387,26 @@ public sealed class StandbyClusterTests
         NodeView cut = View(A, Held(A, 1, 2100), Standby(1, 2100, RemotePrimary.Name) with { IsStreaming = false });
         Decision Decided(NodeView view) => NodeDecisions.Decide(view);
         Assert.IsType<LookAtRemote>(Assert.Single(Decided(cut).Effects));
-        Assert.Contains("(far: refused)", NodeFailures.WhatFails(cut with { RemoteProblem = "far: refused" }));
+        Assert.Contains("(far: refused)", NodeFailures.WhatFails(cut.WithRemoteProblem("far: refused")));
 
         var sight = new RemoteSight(SystemIdentifier, new(1), new(2500), [], true, cluster.Lease.Epoch, Now - 10);
-        Assert.Equal(("standby.not-streaming", 0), (Decided(cut with { Remote = sight }).Rule, Decided(cut with { Remote = sight }).Effects.Length));
-        Assert.Equal("standby.other-system", Decided(cut with { Remote = sight with { SystemIdentifier = 1 } }).Rule);
+        Assert.Equal(("standby.not-streaming", 0), (Decided(cut.WithRemote(sight)).Rule, Decided(cut.WithRemote(sight)).Effects.Length));
+        Assert.Equal("standby.other-system", Decided(cut.WithRemote(sight with { SystemIdentifier = 1 })).Rule);
         var noSlot = (StandbyServer)cut.Server with { SlotProblem = "replication slot second does not exist" };
-        Assert.Equal("standby.slot", Decided(cut with { Server = noSlot, Remote = sight }).Rule);
+        Assert.Equal("standby.slot", Decided(cut.WithServer(noSlot).WithRemote(sight)).Rule);
         // It was away for longer than its WAL is kept: that is said, and the data stay for an archive or for people.
-        Decision gap = Decided(cut with { Server = (StandbyServer)cut.Server with { MissingSegment = "000000010000000000000002" }, Remote = sight });
+        Decision gap = Decided(cut.WithServer((StandbyServer)cut.Server with { MissingSegment = "000000010000000000000002" }).WithRemote(sight));
         Assert.True(gap is { Rule.Id: "standby.wal-removed", IsTrouble: true, Effects: [] }, gap.ToString());
         Assert.Contains("000000010000000000000002", gap.Reason);
         // What is known stays said while it is asked again; but nothing is stopped by what may have changed.
-        Decision again = Decided(cut with { Server = noSlot, Remote = sight with { SeenMs = Now - 6000 } });
+        Decision again = Decided(cut.WithServer(noSlot).WithRemote(sight with { SeenMs = Now - 6000 }));
         Assert.True(again is { Rule.Id: "standby.slot", Effects: [LookAtRemote] });
         Assert.IsType<LookAtRemote>(
-            Assert.Single(Decided(cut with { Remote = sight with { Timeline = new(2), History = [Fork(1, 2050)], SeenMs = Now - 6000 } }).Effects));
+            Assert.Single(Decided(cut.WithRemote(sight with { Timeline = new(2), History = [Fork(1, 2050)], SeenMs = Now - 6000 })).Effects));
 
         // Of several another may write by now. A single one PostgreSQL asks by itself.
         cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far,away"}}""", 0));
-        Assert.Equal("standby.find-remote", Decided(cut with { State = cluster.State, Remote = sight }).Rule);
+        Assert.Equal("standby.find-remote", Decided(cut.WithState(cluster.State).WithRemote(sight)).Rule);
     }
 
     /// <summary>Nothing would ever come again, and to wait for it would be the advice.</summary>
@@ -422,9 +416,9 @@ public sealed class StandbyClusterTests
         Demote();
         Lead(2, Fork(1, 2050));
         var sight = new RemoteSight(SystemIdentifier, new(2), new(2500), [Fork(1, 2050)], true, cluster.Lease.Epoch, Now - 10);
-        NodeView cut = View(A, Held(A, 2, 2100), Standby(2, 2100, RemotePrimary.Name, Fork(1, 2050)) with { IsStreaming = false }) with { Remote = sight };
+        NodeView cut = View(A, Held(A, 2, 2100), Standby(2, 2100, RemotePrimary.Name, Fork(1, 2050)) with { IsStreaming = false }).WithRemote(sight);
         Assert.Equal("standby.not-streaming", NodeDecisions.Decide(cut).Rule);
-        Decision other = NodeDecisions.Decide(cut with { Remote = sight with { History = [Fork(1, 2040)] } });
+        Decision other = NodeDecisions.Decide(cut.WithRemote(sight with { History = [Fork(1, 2040)] }));
         Assert.Equal(("standby.diverged", 0), (other.Rule, other.Effects.Length));
     }
 
@@ -451,12 +445,12 @@ public sealed class StandbyClusterTests
         Assert.True(NodeDecisions.Decide(waits) is { Rule.Id: "standby.not-streaming", Effects: [LookAtRemote] });
 
         var sight = new RemoteSight(SystemIdentifier, new(2), new(2100), [Fork(1, 1500)], false, cluster.Lease.Epoch, Now - 10);
-        Assert.True(NodeDecisions.Decide(waits with { Remote = sight }) is { Rule.Id: "standby.not-streaming", Effects: [] });
-        Assert.Equal("standby.diverged", NodeDecisions.Decide(waits with { Remote = sight with { Position = new(2900) } }).Rule);
+        Assert.True(NodeDecisions.Decide(waits.WithRemote(sight)) is { Rule.Id: "standby.not-streaming", Effects: [] });
+        Assert.Equal("standby.diverged", NodeDecisions.Decide(waits.WithRemote(sight with { Position = new(2900) })).Rule);
         RemoteSight promoted = sight with { Timeline = new(3), Position = new(9000), IsWritable = true, History = [Fork(1, 1500), Fork(2, 2900)] };
-        Assert.Equal("standby.diverged", NodeDecisions.Decide(waits with { Remote = promoted }).Rule);
+        Assert.Equal("standby.diverged", NodeDecisions.Decide(waits.WithRemote(promoted)).Rule);
         promoted = promoted with { History = [Fork(1, 1500), Fork(2, 2100)] };
-        Assert.Equal(RemotePrimary.Name, Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(waits with { Remote = promoted }))).Upstream);
+        Assert.Equal(RemotePrimary.Name, Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(waits.WithRemote(promoted)))).Upstream);
     }
 
     /// <summary>
@@ -471,14 +465,14 @@ public sealed class StandbyClusterTests
         NodeView leads = View(A, Held(A, 1, 2000), Standby(1, 2100, RemotePrimary.Name));
         Assert.Equal("standby.steady", NodeDecisions.Decide(leads).Rule);
 
-        NodeView cutOff = leads with { Lease = new(cluster.Lease.Epoch, Now, false) };
-        NodeView without = cutOff with { Server = Standby(1, 2100, RemotePrimary.WithoutSlot) };
+        NodeView cutOff = leads.WithLease(new(cluster.Lease.Epoch, Now, false));
+        NodeView without = cutOff.WithServer(Standby(1, 2100, RemotePrimary.WithoutSlot));
         Assert.Equal(RemotePrimary.WithoutSlot, Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(cutOff))).Upstream);
         Assert.Equal("standby.steady", NodeDecisions.Decide(without).Rule);
-        Assert.Equal(RemotePrimary.Name, Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(without with { Lease = leads.Lease }))).Upstream);
+        Assert.Equal(RemotePrimary.Name, Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(without.WithLease(leads.Lease)))).Upstream);
         // There may be no next one, only no quorum: WAL that nobody takes from the slot would fill the disk over there.
         Assert.Equal(RemotePrimary.Name,
-            Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(without with { NowMs = Now + 590_000 }))).Upstream);
+            Assert.IsType<FollowAction>(ActionOf(NodeDecisions.Decide(without.WithNowMs(Now + 590_000)))).Upstream);
     }
 
     /// <summary>
@@ -498,7 +492,7 @@ public sealed class StandbyClusterTests
         Assert.True(RecoveryDecisions.AppliesLate(alone.State));
         StandbyServer behind = Standby(1, 0, null) with { ReplayLsn = new(1500) };
         var stand = Assert.IsType<StandForElection>(
-            CommandOf(NodeDecisions.Decide(View(A, Held(A, 1, 2000), behind) with { State = alone.State, Lease = null, RenewedEpoch = default })));
+            CommandOf(NodeDecisions.Decide(View(A, Held(A, 1, 2000), behind).WithState(alone.State).WithLease(null).WithRenewedEpoch(default))));
         Assert.Equal(new Lsn(1500), stand.EndOfWal);
         alone.Accept(stand);
         Assert.Equal(A, alone.State.Leader);
@@ -509,7 +503,7 @@ public sealed class StandbyClusterTests
         cluster.Accept(new PatchConfig(late, 0));
         cluster.Expire();
         Assert.False(RecoveryDecisions.AppliesLate(cluster.State));
-        Assert.Equal("election.end-unknown", NodeDecisions.Decide(View(B, Held(B, 1, 2000), behind) with { VacancyAtMs = Now }).Rule);
+        Assert.Equal("election.end-unknown", NodeDecisions.Decide(View(B, Held(B, 1, 2000), behind).WithVacancyAtMs(Now)).Rule);
     }
 
     /// <summary>A promotion has its time, which the WAL of hours may exceed: killed in the middle, it would begin again and again.</summary>
@@ -521,32 +515,32 @@ public sealed class StandbyClusterTests
         cluster.Accept(new PatchConfig(None, 0));
         cluster.Renew(500_000_000);
         StandbyServer late = Standby(1, 500_000_000, RemotePrimary.Name) with { ReplayLsn = new(2000), AppliesLate = true };
-        NodeView view = View(A, Held(A, 1, 2000), late) with { ReplayedAtMs = Now - 500 };
+        NodeView view = View(A, Held(A, 1, 2000), late).WithReplayedAtMs(Now - 500);
         Assert.Equal(new FollowAction(RemotePrimary.Name) { EndsDelay = true }, ActionOf(NodeDecisions.Decide(view)));
 
         var ended = new ActionResult(ActionKind.Follow, true, "", Now - 1000, ActionContexts.ContextOf(cluster.State));
         StandbyServer applies = late with { AppliesLate = false };
-        view = view with { Server = applies, LastAction = ended };
+        view = view.WithServer(applies).WithLastAction(ended);
         Assert.Equal(("leader.apply-first", 0), (NodeDecisions.Decide(view).Rule, NodeDecisions.Decide(view).Effects.Length));
         // After a start the end is not known before everything was applied.
-        Assert.Equal("leader.apply-first", NodeDecisions.Decide(view with { Server = applies with { EndOfWal = default } }).Rule);
+        Assert.Equal("leader.apply-first", NodeDecisions.Decide(view.WithServer(applies with { EndOfWal = default })).Rule);
         NodeView[] ready =
         [
-            view with { Server = applies with { ReplayLsn = new(490_000_000) } },
-            view with { Server = applies with { Refused = new(500_000_000) } },
-            view with { LastAction = ended with { Succeeded = false } },
-            view with { LastAction = ended with { EndedMs = Now - 70_000 }, ReplayedAtMs = Now - 70_000 },
+            view.WithServer(applies with { ReplayLsn = new(490_000_000) }),
+            view.WithServer(applies with { Refused = new(500_000_000) }),
+            view.WithLastAction(ended with { Succeeded = false }),
+            view.WithLastAction(ended with { EndedMs = Now - 70_000 }).WithReplayedAtMs(Now - 70_000),
         ];
         Assert.All(ready, static one => Assert.IsType<PromoteAction>(ActionOf(NodeDecisions.Decide(one))));
 
         // An agent that was started again in the meantime does not know that it ended a delay.
-        NodeView anew = view with { LastAction = null };
+        NodeView anew = view.WithLastAction(null);
         Assert.Equal("leader.apply-first", NodeDecisions.Decide(anew).Rule);
-        Assert.Equal("leader.apply-first", NodeDecisions.Decide(anew with { Server = applies with { EndOfWal = default } }).Rule);
-        Assert.IsType<PromoteAction>(ActionOf(NodeDecisions.Decide(anew with { ReplayedAtMs = Now - 70_000 })));
+        Assert.Equal("leader.apply-first", NodeDecisions.Decide(anew.WithServer(applies with { EndOfWal = default })).Rule);
+        Assert.IsType<PromoteAction>(ActionOf(NodeDecisions.Decide(anew.WithReplayedAtMs(Now - 70_000))));
         // One that can take over does so when a promotion takes too long.
         cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReceiveLsn = new(500_000_000) }));
-        Assert.IsType<PromoteAction>(ActionOf(NodeDecisions.Decide(anew with { State = cluster.State })));
+        Assert.IsType<PromoteAction>(ActionOf(NodeDecisions.Decide(anew.WithState(cluster.State))));
     }
 
     /// <summary>The whole site stands still then, and only its leader can say why.</summary>
@@ -557,13 +551,13 @@ public sealed class StandbyClusterTests
         Lead(1);
         var sight = new RemoteSight(SystemIdentifier, new(1), new(2500), [], true, cluster.Lease.Epoch, Now - 10);
         StandbyServer stands = Standby(1, 2100, RemotePrimary.Name) with { IsStreaming = false };
-        NodeView view = View(A, Held(A, 1, 2100), stands) with { BadRecord = "recovery stops over a bad record", Remote = sight };
+        NodeView view = View(A, Held(A, 1, 2100), stands).WithBadRecord("recovery stops over a bad record").WithRemote(sight);
         Decision told = NodeDecisions.Decide(view);
         Assert.Equal(("standby.diverged", 0), (told.Rule, told.Effects.Length));
         Assert.Contains("restart this member", told.Reason);
         // It streams for moments, in which nothing is better.
-        Assert.Equal("standby.diverged", NodeDecisions.Decide(view with { Server = stands with { IsStreaming = true } }).Rule);
-        Decision again = NodeDecisions.Decide(view with { Remote = sight with { SeenMs = Now - 6000 } });
+        Assert.Equal("standby.diverged", NodeDecisions.Decide(view.WithServer(stands with { IsStreaming = true })).Rule);
+        Decision again = NodeDecisions.Decide(view.WithRemote(sight with { SeenMs = Now - 6000 }));
         Assert.True(again is { Rule.Id: "standby.diverged", Effects: [LookAtRemote] });
     }
 
@@ -577,7 +571,7 @@ public sealed class StandbyClusterTests
         NodeView view = View(A, half, new ServerStopped());
         Assert.IsType<RewindAction>(ActionOf(NodeDecisions.Decide(view)));
         Assert.Equal("lease.release",
-            NodeDecisions.Decide(view with { LastAction = new(ActionKind.Rewind, false, "no answer", Now - 10, ActionContexts.ContextOf(cluster.State)) }).Rule);
+            NodeDecisions.Decide(view.WithLastAction(new(ActionKind.Rewind, false, "no answer", Now - 10, ActionContexts.ContextOf(cluster.State)))).Rule);
     }
 
     [Fact]
@@ -593,7 +587,7 @@ public sealed class StandbyClusterTests
         cluster.Accept(cluster.Stand("b", 2300));
         cluster.Promote(2, 1, 2300);
         Assert.Equal("rejoin.clone",
-            NodeDecisions.Decide(View(C, Held(C, 2, 2400) with { NewestWal = new(2) }, new ServerStopped()) with { FollowMark = followed }).Rule);
+            NodeDecisions.Decide(View(C, Held(C, 2, 2400) with { NewestWal = new(2) }, new ServerStopped()).WithFollowMark(followed)).Rule);
     }
 
     [Theory]

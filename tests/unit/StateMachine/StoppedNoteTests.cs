@@ -27,7 +27,7 @@ public sealed class StoppedNoteTests
 
     [Fact]
     public void Pause_is_not_reported_while_the_agent_shuts_down() =>
-        Assert.Null(NodeFailures.WhatFails(View(Data, isPaused: true) with { ShutdownRequested = true }));
+        Assert.Null(NodeFailures.WhatFails(View(Data, isPaused: true).WithShutdownRequested(true)));
 
     [Theory]
     [InlineData(true)]

@@ -29,10 +29,7 @@ public sealed class SyncEventTests
     private static ConnectedStandby Row(string name, ulong flushed = 1000) => new(name, true, new(flushed), new(flushed), new(flushed));
 
     private static NodeView Primary(TestCluster cluster, params ConnectedStandby[] standbys) =>
-        TestCluster.Holding(cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [.. standbys] })) with
-        {
-            Names = new("\"b\"", true),
-        };
+        TestCluster.Holding(cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [.. standbys] })).WithNames(new("\"b\"", true));
 
     private static SyncDuty Next(NodeView view) => SyncKeeper.Next(view, view.NowMs - 1, new HashSet<Command>());
 
@@ -66,8 +63,8 @@ public sealed class SyncEventTests
             SyncReason.Disconnected or SyncReason.OtherData => Primary(cluster, Row("c")),
             SyncReason.Lagging => Primary(cluster, Row("b", 499), Row("c")),
             SyncReason.AmbiguousName => Primary(cluster, Row("b"), Row("B"), Row("c")),
-            SyncReason.Stalled => view with { Sync = view.Sync with { Pulses = view.Sync.Pulses.Add(B, new(new(1000), view.NowMs, true, 3_000)) } },
-            SyncReason.NotAwaited => view with { Names = new("", true) },
+            SyncReason.Stalled => view.WithSync(view.Memory.Sync with { Pulses = view.Memory.Sync.Pulses.Add(B, new(new(1000), view.NowMs, true, 3_000)) }),
+            SyncReason.NotAwaited => view.WithNames(new("", true)),
             _ => view,
         };
 
@@ -77,12 +74,10 @@ public sealed class SyncEventTests
         {
             cluster.Accept(change);
             SyncNames names = new([new("c")], 1);
-            change = Assert.IsType<SetSyncState>(Next(view with
-            {
-                State = cluster.State,
-                Names = new(names.ToString(), true),
-                Sync = view.Sync with { Proof = new(names, new(1000), cluster.State.Sync.Standbys, cluster.Lease.Epoch) },
-            }).Command);
+            change = Assert.IsType<SetSyncState>(Next(view
+                .WithState(cluster.State)
+                .WithNames(new(names.ToString(), true))
+                .WithSync(view.Memory.Sync with { Proof = new(names, new(1000), cluster.State.Sync.Standbys, cluster.Lease.Epoch) })).Command);
         }
         cluster.Accept(change);
         var changed = Assert.IsType<SyncStateChanged>(Assert.Single(cluster.Last.Events).Event);
@@ -122,7 +117,7 @@ public sealed class SyncEventTests
         cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SyncReasonsLevel - 1));
         cluster.Accept(cluster.Sync(0, "b"));
         Assert.Null(SyncKeeper.BlockedNews(Primary(cluster), new(1, 1, "", 0, 0)));
-        var change = Assert.IsType<SetSyncState>(Next(Primary(cluster, Row("b")) with { Names = new("", true) }).Command);
+        var change = Assert.IsType<SetSyncState>(Next(Primary(cluster, Row("b")).WithNames(new("", true))).Command);
         Assert.Empty(change.Departures);
         cluster.Accept(change);
         string snapshot = Encoding.UTF8.GetString(SnapshotCodec.Encode(cluster.State).AsSpan(1));
@@ -136,7 +131,7 @@ public sealed class SyncEventTests
         NodeView alone = Primary(cluster);
         SyncProgress blocked = Next(alone).Progress;
         Assert.Null(SyncKeeper.BlockedNews(alone, blocked));
-        ReportBlocked news = SyncKeeper.BlockedNews(TestCluster.Holding(alone with { NowMs = alone.NowMs + ReportBlocked.AfterMs }), blocked)!;
+        ReportBlocked news = SyncKeeper.BlockedNews(TestCluster.Holding(alone.WithNowMs(alone.NowMs + ReportBlocked.AfterMs)), blocked)!;
         long since = cluster.NowMs - ReportBlocked.AfterMs;
         cluster.Accept(news);
         Assert.Equal(("sync.blocked", new CommitsBlocked(A, since)), (cluster.Last.Events[0].Rule, Assert.Single(cluster.Last.Events).Event));
@@ -148,7 +143,7 @@ public sealed class SyncEventTests
         // An agent that was started again says nothing before it has looked, nor when it finds the same.
         Assert.Null(SyncKeeper.BlockedNews(Primary(cluster), SyncProgress.None));
         NodeView restarted = Primary(cluster);
-        restarted = restarted with { Sync = restarted.Sync with { AbsentSince = restarted.Sync.AbsentSince.Add(B, restarted.NowMs) } };
+        restarted = restarted.WithSync(restarted.Memory.Sync with { AbsentSince = restarted.Memory.Sync.AbsentSince.Add(B, restarted.NowMs) });
         Assert.Null(SyncKeeper.BlockedNews(restarted, Next(restarted).Progress));
 
         NodeView served = Primary(cluster, Row("b"));

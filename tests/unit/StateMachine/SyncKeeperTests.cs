@@ -34,14 +34,12 @@ public sealed class SyncKeeperTests
 
     private static NodeView Primary(TestCluster cluster, SyncMemory memory, NamesInForce names, params ConnectedStandby[] standbys) =>
         TestCluster.Holding(
-            cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [.. standbys] }) with { NowMs = 50_000 }) with
-        {
-            Lease = new(cluster.Lease.Epoch, 60_000, false),
-            Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000)),
-            Report = cluster.State.Members[A].Report,
-            Sync = memory,
-            Names = names,
-        };
+            cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(900), []) { Standbys = [.. standbys] }).WithNowMs(50_000))
+            .WithLease(new(cluster.Lease.Epoch, 60_000, false))
+            .WithData(new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000)))
+            .WithReport(cluster.State.Members[A].Report)
+            .WithSync(memory)
+            .WithNames(names);
 
     private static SyncDuty Next(NodeView view) => SyncKeeper.Next(view, view.NowMs - 1, Nothing);
 
@@ -76,7 +74,7 @@ public sealed class SyncKeeperTests
     {
         TestCluster cluster = Cluster("""{"synchronous_mode":true,"pause":true}""");
         cluster.Accept(cluster.Sync(0, "b"));
-        SyncDuty With(string names) => Next(Primary(cluster, SyncMemory.Empty, new(names, true)) with { MissingWal = new(new(1), new(5000)) });
+        SyncDuty With(string names) => Next(Primary(cluster, SyncMemory.Empty, new(names, true)).WithMissingWal(new(new(1), new(5000))));
 
         Assert.Equal((null, new SetNames(SyncNames.Blocked)), Steps(With(restoredNames)));
         Assert.Equal((null, null), Steps(With(SyncNames.Blocked.ToString())));
@@ -95,7 +93,7 @@ public sealed class SyncKeeperTests
         SyncMemory proven = SyncMemory.Empty with { Proof = new(names, new(2000), [new(name, TestCluster.Data(name.Value))], cluster.Lease.Epoch) };
         NodeView view = Primary(cluster, proven, new(names.ToString(), true), row);
         Assert.Equal(name, Assert.Single(Assert.IsType<SetSyncState>(Next(view).Command).Standbys).Node);
-        Assert.True(PledgeRules.CanAcknowledge(view.Names, (PrimaryServer)view.Server));
+        Assert.True(PledgeRules.CanAcknowledge(view.Observed.Sync.Names, (PrimaryServer)view.Server));
     }
 
     [Fact]
@@ -140,7 +138,7 @@ public sealed class SyncKeeperTests
         TestCluster cluster = Cluster();
         cluster.Accept(cluster.Sync(0));
         NodeView view = Primary(cluster, SyncMemory.Empty, new("", true), Row("b"));
-        Assert.Equal((null, null), Steps(Next(view with { Lease = view.Lease! with { ByPromises = true } })));
+        Assert.Equal((null, null), Steps(Next(view.WithLease(view.Lease! with { ByPromises = true }))));
     }
 
     [Fact]
@@ -148,23 +146,21 @@ public sealed class SyncKeeperTests
     {
         TestCluster cluster = Cluster();
         cluster.Accept(cluster.Sync(0, "b"));
-        NodeView view = Primary(cluster, SyncMemory.Empty, new("", true)) with
-        {
-            Self = B,
-            Lease = null,
-            Request = NodeRequest.Restart,
-            MayBeWritable = false,
-            Data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)),
-            Server = new StandbyServer(new(1), new(1000), new(1000), A, true, []),
-        };
+        NodeView view = Primary(cluster, SyncMemory.Empty, new("", true))
+            .WithSelf(B)
+            .WithLease(null)
+            .WithRequest(NodeRequest.Restart)
+            .WithMayBeWritable(false)
+            .WithData(new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)))
+            .WithServer(new StandbyServer(new(1), new(1000), new(1000), A, true, []));
         Decision asked = NodeDecisions.Decide(view);
         Assert.Equal("sync.leave", asked.Rule);
-        SyncMemory leaving = view.Sync.After(asked, view);
+        SyncMemory leaving = view.Memory.Sync.After(asked, view);
         Assert.Equal(view.NowMs, leaving.LeavingSinceMs);
-        NodeView later = view with { Sync = leaving, NowMs = view.NowMs + (2 * cluster.State.Settings.LoopWaitMs) };
+        NodeView later = view.WithSync(leaving).WithNowMs(view.NowMs + (2 * cluster.State.Settings.LoopWaitMs));
         Assert.Equal("operator.restart", NodeDecisions.Decide(later).Rule);
         cluster.Accept(cluster.Sync(0, "c"));
-        Assert.Equal("operator.restart", NodeDecisions.Decide(view with { State = cluster.State }).Rule);
+        Assert.Equal("operator.restart", NodeDecisions.Decide(view.WithState(cluster.State)).Rule);
         Assert.Equal(0, MemberTags.Read(MemberTags.WithoutSync("""{"sync_priority": 5}""")).SyncPriority);
     }
 
@@ -217,13 +213,13 @@ public sealed class SyncKeeperTests
         bool hasOthers = others == "others stream";
         cluster.Accept(mode == "quorum" ? cluster.Sync(1, "b", "c") : cluster.Sync(0, "b"));
         var names = new NamesInForce(mode == "quorum" ? "ANY 1 (\"b\",\"c\")" : "\"b\"", true);
-        var core = new NodeCore(A, 77, NodeState.Empty);
+        var core = new NodeCore(A, 77, NodeMemory.Empty);
         Contact[] answers = [];
         for (int now = 50_000; now < 70_000; now += 1_000)
         {
             ulong end = (ulong)now, confirmed = others switch { "idle" => end, "slow" => end - (end % 2_000) - 1, _ => 49_000 };
             ConnectedStandby silent = Row("b", confirmed) with { SentLsn = new(end) }, other = Row("c", end) with { SentLsn = new(end) };
-            NodeView world = Primary(cluster, SyncMemory.Empty, names, hasOthers ? [silent, other] : [silent]) with { NowMs = now };
+            NodeView world = Primary(cluster, SyncMemory.Empty, names, hasOthers ? [silent, other] : [silent]).WithNowMs(now);
             NodeOutput output = Turn(core, cluster, world, answers);
             answers = output.Reaches is { } reached ? [new Contact(reached, host, now, now + 900)] : [];
             foreach (SetNames order in output.Effects.OfType<SetNames>())
@@ -250,7 +246,7 @@ public sealed class SyncKeeperTests
         SyncMemory memory = SyncMemory.Empty with { Pulses = SyncMemory.Empty.Pulses.Add(B, stalled) };
         string Chosen(long now, params string[] connected)
         {
-            NodeView view = Primary(cluster, memory, new("\"c\"", true), [.. connected.Select(static name => Row(name))]) with { NowMs = now };
+            NodeView view = Primary(cluster, memory, new("\"c\"", true), [.. connected.Select(static name => Row(name))]).WithNowMs(now);
             return Assert.Single(SyncPolicy.Choose(view, (PrimaryServer)view.Server, memory.AbsentSince)).Node.Value;
         }
         Assert.Equal("c", Chosen(50_000, "b", "c"));
@@ -264,7 +260,7 @@ public sealed class SyncKeeperTests
     {
         TestCluster cluster = Cluster();
         cluster.Accept(cluster.Sync(0, "c"));
-        var core = new NodeCore(A, 77, NodeState.Empty);
+        var core = new NodeCore(A, 77, NodeMemory.Empty);
         ulong flushed = 1000;
         // For how long it is doubted after it has confirmed nothing for three seconds.
         long Stall(long from)
@@ -273,7 +269,7 @@ public sealed class SyncKeeperTests
             {
                 if (now == from + 4_000) flushed += 1000;
                 ConnectedStandby stalls = Row("b", flushed) with { SentLsn = new(flushed + 1000) };
-                Look(core, cluster, Primary(cluster, SyncMemory.Empty, new("\"c\"", true), stalls, Row("c")) with { NowMs = now });
+                Look(core, cluster, Primary(cluster, SyncMemory.Empty, new("\"c\"", true), stalls, Row("c")).WithNowMs(now));
             }
             return core.State.Sync.Pulses[B].DoubtedUntilMs - from - 4_000;
         }
@@ -315,7 +311,7 @@ public sealed class SyncKeeperTests
         for (long now = 50_000; now < 60_000; now += 1000)
         {
             PrimaryServer server = (PrimaryServer)view.Server with { Activity = new() { FlushLsn = new(2000), WaitingXid = now < 56_000 ? waitingXid : 0 } };
-            memory = SyncKeeper.Observe(view with { NowMs = now, Server = server }, memory, now, []);
+            memory = SyncKeeper.Observe(view.WithNowMs(now).WithServer(server).Observed, memory, now, []);
         }
         Assert.Equal(silent, string.Join(' ', memory.Pulses.Where(static pulse => pulse.Value.IsSilent).Select(static pulse => pulse.Key)));
         // A standby that flushes all WAL still protects the other commits, so only a spare may replace it.
@@ -333,7 +329,7 @@ public sealed class SyncKeeperTests
         cluster.Accept(cluster.Sync(0, "b"));
         cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReplicationState = reported }));
         NodeView view = Primary(cluster, SyncMemory.Empty, new("\"b\"", true), Row("pg_receivewal"));
-        Assert.Equal(stays, !SyncPolicy.Choose(view, (PrimaryServer)view.Server, view.Sync.AbsentSince.Add(B, view.NowMs - absentMs)).IsEmpty);
+        Assert.Equal(stays, !SyncPolicy.Choose(view, (PrimaryServer)view.Server, view.Memory.Sync.AbsentSince.Add(B, view.NowMs - absentMs)).IsEmpty);
     }
 
     /// <summary>One turn of a core; what it proposes is applied.</summary>
@@ -344,20 +340,18 @@ public sealed class SyncKeeperTests
         return output;
     }
 
-    private static NodeOutput Look(NodeCore core, TestCluster cluster, NodeView world, params Contact[] contacts) => core.Step(new Observed
-    {
-        World = world with { State = cluster.State }, Own = TestCluster.PeerOf(world.Self.Value),
-        Clock = ExpiryTimers.Empty.Observe(cluster.State, world.NowMs), StartedMs = 0, LookedMs = world.NowMs, UnderWay = Nothing,
-        Contacts = [.. contacts],
-    });
+    private static NodeOutput Look(NodeCore core, TestCluster cluster, NodeView world, params Contact[] contacts) => core.Step(world.WithState(cluster.State)
+        .WithUnderWay(Nothing)
+        .WithContacts([.. contacts])
+        .Seen(TestCluster.PeerOf(world.Self.Value), ExpiryTimers.Empty.Observe(cluster.State, world.NowMs), world.NowMs));
 
     [Fact]
     public void Names_that_a_broken_turn_may_not_have_set_are_ordered_again()
     {
         TestCluster cluster = Cluster();
-        var core = new NodeCore(A, 77, NodeState.Empty);
+        var core = new NodeCore(A, 77, NodeMemory.Empty);
         NodeView view = Primary(cluster, SyncMemory.Empty, new("", false), Row("b"));
-        SetNames? Ordered(long now) => Turn(core, cluster, view with { NowMs = now }).Effects.OfType<SetNames>().SingleOrDefault();
+        SetNames? Ordered(long now) => Turn(core, cluster, view.WithNowMs(now)).Effects.OfType<SetNames>().SingleOrDefault();
         Assert.Null(Ordered(50_000));
         Assert.Null(Ordered(50_100));
         Assert.Equal("\"b\"", Ordered(50_200)!.Names!.ToString());
@@ -377,14 +371,12 @@ public sealed class SyncKeeperTests
     }
 
     /// <summary>b, which has won an election and is not promoted yet.</summary>
-    private static NodeView Winner(TestCluster cluster, SyncMemory memory) => Primary(cluster, memory, new("", true)) with
-    {
-        Self = B,
-        Server = new StandbyServer(new(1), new(1000), new(1000), null, false, []),
-        MayBeWritable = false,
-        Report = cluster.State.Members[B].Report,
-        Data = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)),
-    };
+    private static NodeView Winner(TestCluster cluster, SyncMemory memory) => Primary(cluster, memory, new("", true))
+        .WithSelf(B)
+        .WithServer(new StandbyServer(new(1), new(1000), new(1000), null, false, []))
+        .WithMayBeWritable(false)
+        .WithReport(cluster.State.Members[B].Report)
+        .WithData(new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, new(1000)));
 
     /// <summary>Where there was no set anybody could be elected: after the group was formed anew, and when the cluster has followed another.</summary>
     [Theory]
@@ -406,18 +398,16 @@ public sealed class SyncKeeperTests
         cluster.Accept(cluster.Stand("b", 1000));
         cluster.Accept(cluster.Stand("c", 900));
         Epoch epoch = cluster.Lease.Epoch;
-        var core = new NodeCore(B, 77, NodeState.Empty);
+        var core = new NodeCore(B, 77, NodeMemory.Empty);
         long now = 50_000;
         NodeOutput Next(ServerView server)
         {
             NodeView winner = Winner(cluster, SyncMemory.Empty);
-            return Turn(core, cluster, winner with
-            {
-                NowMs = now += 100,
-                Server = server,
-                Mark = isOrdered ? new(epoch, new(1)) : null,
-                Data = ((PresentData)winner.Data) with { NewestWal = new(newestWal) },
-            });
+            return Turn(core, cluster, winner
+                .WithNowMs(now += 100)
+                .WithServer(server)
+                .WithMark(isOrdered ? new(epoch, new(1)) : null)
+                .WithData(((PresentData)winner.Data) with { NewestWal = new(newestWal) }));
         }
         ServerView standby = Winner(cluster, SyncMemory.Empty).Server;
         Next(standby);

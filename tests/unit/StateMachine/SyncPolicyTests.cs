@@ -95,13 +95,11 @@ public sealed class SyncPolicyTests
         TestCluster cluster = Cluster("""{"synchronous_mode":true}""");
         Tell(cluster, "c", static report => report with { ReplicationState = "streaming" });
         cluster.Accept(cluster.Sync(0, "b"));
-        NodeView view = TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), A, true, []))) with
-        {
-            Traits = new() { ReplicateFrom = C },
-        };
+        NodeView view = TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), A, true, [])))
+            .WithTraits(new() { ReplicateFrom = C });
         Assert.Equal("sync.leave", NodeDecisions.Decide(view).Rule);
         cluster.Accept(cluster.Sync(0, "c"));
-        Assert.Equal("follow.repoint", NodeDecisions.Decide(view with { State = cluster.State }).Rule);
+        Assert.Equal("follow.repoint", NodeDecisions.Decide(view.WithState(cluster.State)).Rule);
     }
 
     /// <summary>b has won an election in quorum mode.</summary>
@@ -124,14 +122,12 @@ public sealed class SyncPolicyTests
     public void A_winner_is_not_promoted_while_its_names_are_being_set()
     {
         TestCluster cluster = Elected();
-        NodeView winner = TestCluster.Holding(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), null, false, []))) with
-        {
-            MayBeWritable = false,
-            Names = new(SyncNames.Blocked.ToString(), true),
-            Sync = Proven(SyncNames.Blocked),
-        };
+        NodeView winner = TestCluster.Holding(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), null, false, [])))
+            .WithMayBeWritable(false)
+            .WithNames(new(SyncNames.Blocked.ToString(), true))
+            .WithSync(Proven(SyncNames.Blocked));
         Assert.Equal("leader.promote", NodeDecisions.Decide(winner).Rule);
-        Assert.Equal("leader.sync-names", NodeDecisions.Decide(winner with { Sync = winner.Sync with { Ordered = new(SyncNames.Blocked) } }).Rule);
+        Assert.Equal("leader.sync-names", NodeDecisions.Decide(winner.WithSync(winner.Memory.Sync with { Ordered = new(SyncNames.Blocked) })).Rule);
     }
 
     /// <summary>The set that it took over covers them: commits wait for neither another proof, nor the log, nor files that are written meanwhile.</summary>
@@ -143,7 +139,7 @@ public sealed class SyncPolicyTests
         PrimaryServer server = new(new(2), new(2000), new(1), new(900), []) { Standbys = [Row("c", 2000), Row("d", 1500)] };
         SyncDuty Next(SyncMemory memory, SyncNames names, ActionKind? running)
         {
-            NodeView view = TestCluster.Holding(cluster.View(B, server)) with { Names = new(names.ToString(), true), Sync = memory, RunningAction = running };
+            NodeView view = TestCluster.Holding(cluster.View(B, server)).WithNames(new(names.ToString(), true)).WithSync(memory).WithRunningAction(running);
             return SyncKeeper.Next(view, view.NowMs - 1, new HashSet<Command>());
         }
         SyncNames wanted = new([C, new("d")], 1);

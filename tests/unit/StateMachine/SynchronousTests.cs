@@ -118,8 +118,7 @@ public sealed class SynchronousTests
     private static NodeView Asked(TestCluster cluster) =>
         cluster.View(C, new StandbyServer(new(1), new(900), new(900), null, false, []),
             new PresentData(TestCluster.Data("c"), TestCluster.SystemIdentifier, new(1), true, false, new(900)))
-            with
-        { NowMs = 50_000, Report = cluster.State.Members[C].Report };
+                .WithNowMs(50_000).WithReport(cluster.State.Members[C].Report);
 
     private static StandForElection StandOf(NodeView view) =>
         Assert.IsType<StandForElection>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command);
@@ -129,11 +128,11 @@ public sealed class SynchronousTests
     {
         TestCluster cluster = With(1, "b", "c");
         cluster.Expire();
-        NodeView never = Asked(cluster) with { Traits = new() { FailoverPriority = 0 } },
-            unguarded = Asked(cluster) with { GuardMissingSinceMs = 0, GuardProblem = "no memory" };
+        NodeView never = Asked(cluster).WithTraits(new() { FailoverPriority = 0 }),
+            unguarded = Asked(cluster).WithGuardMissingSinceMs(0).WithGuardProblem("no memory");
         Assert.Equal((0, 0), (StandOf(never).FailoverPriority, StandOf(unguarded).FailoverPriority));
         cluster.Accept(StandOf(unguarded));
-        Assert.Equal("election.stood", NodeDecisions.Decide(unguarded with { State = cluster.State }).Rule);
+        Assert.Equal("election.stood", NodeDecisions.Decide(unguarded.WithState(cluster.State)).Rule);
         // With a guard it may lead, and says so.
         Assert.Equal("election.withdraw", NodeDecisions.Decide(Asked(cluster)).Rule);
         cluster.Accept(cluster.Stand("b", 1000));
@@ -141,7 +140,7 @@ public sealed class SynchronousTests
 
         TestCluster single = With(0, "b");
         single.Expire();
-        Assert.Equal("election.decline", NodeDecisions.Decide(Asked(single) with { Traits = new() { FailoverPriority = 0 } }).Rule);
+        Assert.Equal("election.decline", NodeDecisions.Decide(Asked(single).WithTraits(new() { FailoverPriority = 0 })).Rule);
     }
 
     [Fact]

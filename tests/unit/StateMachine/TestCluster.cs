@@ -166,20 +166,18 @@ internal sealed class TestCluster
     public NodeView View(NodeName self, ServerView? server = null, DataView? data = null)
     {
         data ??= new PresentData(Data(self.Value), SystemIdentifier, new(1), true, false, new(1000));
-        return NodeViews.Of(State, self, server ?? new ServerStopped(), data) with { Report = Report(self.Value) };
+        return NodeViews.Of(State, self, server ?? new ServerStopped(), data).WithReport(Report(self.Value));
     }
 
     /// <summary>The same for the holder of a renewed lease that has five more seconds.</summary>
-    public static NodeView Holding(NodeView view) => view with
-    {
-        Lease = new(view.State.Lease!.Epoch, view.NowMs + 5_000, false),
-        RenewedEpoch = view.State.Lease.Epoch,
-        MayBeWritable = view.Server is not ServerStopped,
-    };
+    public static NodeView Holding(NodeView view) => view
+        .WithLease(new(view.State.Lease!.Epoch, view.NowMs + 5_000, false))
+        .WithRenewedEpoch(view.State.Lease.Epoch)
+        .WithMayBeWritable(view.Server is not ServerStopped);
 
     /// <summary>Where the log tells that the node's WAL came from.</summary>
     public static NodeView Marked(NodeView view) =>
-        view with { FollowMark = view.State.LatestPromotion is { } latest ? FollowMark.Of(latest, view.State) : null };
+        view.WithFollowMark(view.State.LatestPromotion is { } latest ? FollowMark.Of(latest, view.State) : null);
 
     /// <summary>The verdict on a node in the newest election, won or fruitless.</summary>
     public CandidateVerdict VerdictOf(string name)

@@ -26,16 +26,14 @@ public sealed class TimelineTwinTests
     }
 
     private NodeView View(ServerView server, bool isTwin) => cluster.View(
-        A, server, new PresentData(Data("a"), SystemIdentifier, new(2), true, true, new(2600)) { NewestWal = new(2) }) with
-    {
-        NowMs = Now,
-        UnixNowMs = 2_000_000_000_000,
-        IsManaged = true,
-        Lease = new(cluster.Lease.Epoch, Now + 5000, false),
-        RenewedEpoch = cluster.Lease.Epoch,
-        FollowMark = FollowMark.Of(cluster.State.LatestPromotion!, cluster.State),
-        Remote = new(SystemIdentifier, new(2), new(9000), [Fork(1, 2100)], true, cluster.Lease.Epoch, Now - 10) { IsTwin = isTwin },
-    };
+        A, server, new PresentData(Data("a"), SystemIdentifier, new(2), true, true, new(2600)) { NewestWal = new(2) })
+        .WithNowMs(Now)
+        .WithUnixNowMs(2_000_000_000_000)
+        .WithIsManaged(true)
+        .WithLease(new(cluster.Lease.Epoch, Now + 5000, false))
+        .WithRenewedEpoch(cluster.Lease.Epoch)
+        .WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State))
+        .WithRemote(new(SystemIdentifier, new(2), new(9000), [Fork(1, 2100)], true, cluster.Lease.Epoch, Now - 10) { IsTwin = isTwin });
 
     private static StandbyServer Standby(NodeName? upstream) => new(new(2), new(2600), new(2600), upstream, upstream is not null, [Fork(1, 2100)]);
 
@@ -51,7 +49,7 @@ public sealed class TimelineTwinTests
         NodeView left = View(Standby(null), true);
         Assert.True(NodeDecisions.Decide(left) is { Rule.Id: "standby.diverged", Effects: [], IsTrouble: true });
         // What is over there may be replaced by what fits.
-        Assert.True(NodeDecisions.Decide(left with { NowMs = Now + 6000, Lease = new(cluster.Lease.Epoch, Now + 9000, false) }) is
+        Assert.True(NodeDecisions.Decide(left.WithNowMs(Now + 6000).WithLease(new(cluster.Lease.Epoch, Now + 9000, false))) is
         { Rule.Id: "standby.diverged", Effects: [LookAtRemote] });
         Assert.Equal(RemotePrimary.Name, Assert.IsType<FollowAction>(
             Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(View(Standby(null), false)).Effects)).Action).Upstream);
@@ -62,10 +60,10 @@ public sealed class TimelineTwinTests
     public void A_stopped_standby_leader_is_neither_rewound_to_it_nor_pointed_to_it()
     {
         NodeView stopped = View(new ServerStopped(), true);
-        stopped = stopped with { Remote = stopped.Remote! with { Timeline = new(3), History = [Fork(1, 2100), Fork(2, 2500)] } };
+        stopped = stopped.WithRemote(stopped.Observed.Remote.Sight! with { Timeline = new(3), History = [Fork(1, 2100), Fork(2, 2500)] });
         Assert.Null(Assert.IsType<StartStandbyAction>(
             Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(stopped).Effects)).Action).Upstream);
         Assert.IsType<RewindAction>(Assert.IsType<RunAction>(
-            Assert.Single(NodeDecisions.Decide(stopped with { Remote = stopped.Remote! with { IsTwin = false } }).Effects)).Action);
+            Assert.Single(NodeDecisions.Decide(stopped.WithRemote(stopped.Observed.Remote.Sight! with { IsTwin = false })).Effects)).Action);
     }
 }

@@ -15,16 +15,13 @@ public sealed class UpstreamWatchTests
 {
     private static readonly NodeName A = new("a"), B = new("b");
     private readonly TestCluster cluster = TestCluster.Led("a", "b");
-    private readonly NodeCore core = new(B, 77, NodeState.Empty);
+    private readonly NodeCore core = new(B, 77, NodeMemory.Empty);
 
     private bool Tries(long nowMs, bool isStreaming = false, ActionKind? running = null)
     {
         NodeView world = TestCluster.Marked(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), A, isStreaming, [])));
-        return core.Step(new Observed
-        {
-            World = world with { NowMs = nowMs, RunningAction = running }, Own = TestCluster.PeerOf("b"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = nowMs, UnderWay = new HashSet<Command>(),
-        }).TriesUpstream;
+        return core.Step(world.WithNowMs(nowMs).WithRunningAction(running)
+            .Seen(TestCluster.PeerOf("b"), ExpiryTimers.Empty.Observe(cluster.State, 1_000), nowMs)).TriesUpstream;
     }
 
     private void Report(PostgresState state) => cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { State = state }));
@@ -65,10 +62,7 @@ public sealed class UpstreamWatchTests
     public void Who_follows_nobody_tries_nothing()
     {
         cluster.Expire();
-        Assert.False(core.Step(new Observed
-        {
-            World = cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), null, false, [])), Own = TestCluster.PeerOf("b"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, 1_000), StartedMs = 0, LookedMs = 100_000, UnderWay = new HashSet<Command>(),
-        }).TriesUpstream);
+        Assert.False(core.Step(cluster.View(B, new StandbyServer(new(1), new(1000), new(1000), null, false, []))
+            .Seen(TestCluster.PeerOf("b"), ExpiryTimers.Empty.Observe(cluster.State, 1_000), 100_000)).TriesUpstream);
     }
 }

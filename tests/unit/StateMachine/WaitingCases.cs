@@ -29,22 +29,22 @@ internal static class WaitingCases
     public static readonly Dictionary<string, (int Seconds, string Next, NodeView View)> Bounded = new()
     {
         ["data.unfinished"] =
-            (2, "data.unfinished", Follower(Stopped).Failed(ActionKind.RemoveData) with { Data = new UnfinishedData(UnfinishedWork.Clone) }),
+            (2, "data.unfinished", Follower(Stopped).Failed(ActionKind.RemoveData).WithData(new UnfinishedData(UnfinishedWork.Clone))),
         ["demotion.stop-failed"] = (2, "demotion.stop", Leader(Primary, AskDemotion).Failed(ActionKind.Stop)),
         ["election.end-unknown"] = (10, "election.decline", Voter(Detached with { EndOfWal = default })),
         ["election.promotion-failed"] = (15, "election.stand", Declined(static view => view.Failed(ActionKind.Promote))),
         ["election.race-backoff"] =
-            (5, "election.stand", Voter(Detached, Set("""{"primary_race_backoff":5}""")) with { WalArrivedAtMs = Now }),
+            (5, "election.stand", Voter(Detached, Set("""{"primary_race_backoff":5}""")).WithWalArrivedAtMs(Now)),
         ["election.recovering"] = (10, "election.decline", Voter(Starting)),
         ["election.restore-failed"] = (2, "election.restore",
-            Voter(Stopped, AllDecline).Failed(ActionKind.Clone) with { Data = new NoData(), Traits = new() { RestoresWithoutLeader = true } }),
+            Voter(Stopped, AllDecline).Failed(ActionKind.Clone).WithData(new NoData()).WithTraits(new() { RestoresWithoutLeader = true })),
         ["election.yield"] = (1, "election.recover",
-            View(A, Stopped, [static cluster => cluster.Release(VacancyReason.Switchover, 900, "b")]) with { Data = Written }),
-        ["failsafe.promised"] = (10, "election.stand", Voter(Detached) with { Promise = new(A, new(1, 1), Now + 10_000) }),
-        ["follow.clone-failed"] = (2, "follow.clone", Follower(Stopped).Failed(ActionKind.Clone) with { Data = new NoData() }),
+            View(A, Stopped, [static cluster => cluster.Release(VacancyReason.Switchover, 900, "b")]).WithData(Written)),
+        ["failsafe.promised"] = (10, "election.stand", Voter(Detached).WithPromise(new(A, new(1, 1), Now + 10_000))),
+        ["follow.clone-failed"] = (2, "follow.clone", Follower(Stopped).Failed(ActionKind.Clone).WithData(new NoData())),
         ["follow.low-limits"] =
             (2, "follow.low-limits", Follower(Streaming with { LowLimits = "max_connections" }).Failed(ActionKind.Restart)),
-        ["follow.refused after a promotion"] = (5, "follow.refused-restart", Follower(Refusing) with { FollowMark = null }),
+        ["follow.refused after a promotion"] = (5, "follow.refused-restart", Follower(Refusing).WithFollowMark(null)),
         ["follow.repoint-failed"] = (2, "follow.repoint", Follower(Detached).Failed(ActionKind.Follow)),
         ["follow.start-failed"] = (2, "follow.start", Follower(Stopped).Failed(ActionKind.StartStandby)),
         ["follow.starting"] = (60, "follow.start-overdue", Follower(Starting)),
@@ -52,10 +52,10 @@ internal static class WaitingCases
         ["follow.starting in a standby cluster"] = (60, "follow.start-overdue", Follower(Starting, Demote, ReportStandby)),
         ["init.failed"] = (2, "init.claim", Founder().Failed(ActionKind.Initialize)),
         ["init.superseded"] = (2, "init.superseded",
-            Follower(Stopped).Failed(ActionKind.RemoveData) with { Data = Written with { SystemIdentifier = 1, IsUnused = true } }),
+            Follower(Stopped).Failed(ActionKind.RemoveData).WithData(Written with { SystemIdentifier = 1, IsUnused = true })),
         ["leader.apply-first"] =
-            (60, "leader.promote", Winner(Detached with { EndOfWal = new(1UL << 32) }, Alone) with { ReplayedAtMs = Now }),
-        ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped) with { UnheardStandbys = (B, Now) }),
+            (60, "leader.promote", Winner(Detached with { EndOfWal = new(1UL << 32) }, Alone).WithReplayedAtMs(Now)),
+        ["leader.await-standbys"] = (5, "leader.restart-in-place", Leader(Stopped).WithUnheardStandbys((B, Now))),
         ["leader.catch-up"] = (3, "leader.catch-up",
             TestCluster.Holding(View(B, Streaming with { Upstream = new("c") }, [Strict, ElectBehind])).Did(ActionKind.Follow)),
         ["leader.refused as a winner"] = (10, "leader.start-timeout", Winner(Refusing)),
@@ -66,43 +66,43 @@ internal static class WaitingCases
         ["leader.starting and hung as a winner"] = (10, "leader.hung", Winner(Hung)),
         ["leader.starting and hung as a winner in a standby cluster"] = (10, "leader.start-timeout", StandbyWinner(Hung)),
         ["leader.sync-names after a failure"] = (10, "leader.start-timeout",
-            Winner(Detached, Strict) with { Sync = SyncMemory.Empty with { Failure = "failed", EndedMs = Now } }),
+            Winner(Detached, Strict).WithSync(SyncMemory.Empty with { Failure = "failed", EndedMs = Now })),
         ["pause.await-bounded"] =
             (10, "shutdown.unheard", Leader(Stopped, Pause, static cluster => cluster.Renew(1000, unbounded: true)).Ending()),
-        ["pledge.detach-failed"] = (2, "pledge.detach", Follower(Detached, Fast).Failed(ActionKind.Follow) with { Contact = Gone }),
-        ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast) with { Contact = Gone }),
+        ["pledge.detach-failed"] = (2, "pledge.detach", Follower(Detached, Fast).Failed(ActionKind.Follow).WithContact(Gone)),
+        ["pledge.watch"] = (5, "follow.steady", Follower(Streaming, Fast).WithContact(Gone)),
         ["rejoin.rewind-failed"] =
-            (2, "rejoin.rewind", Follower(Stopped).Failed(ActionKind.Rewind) with { Data = new UnfinishedData(UnfinishedWork.Rewind) }),
-        ["switchover.catch-up"] = (10, "switchover.no-candidate", Leader(Primary, AskSwitchover, WriteMuch) with { CandidateLag = (1, Now) }),
+            (2, "rejoin.rewind", Follower(Stopped).Failed(ActionKind.Rewind).WithData(new UnfinishedData(UnfinishedWork.Rewind))),
+        ["switchover.catch-up"] = (10, "switchover.no-candidate", Leader(Primary, AskSwitchover, WriteMuch).WithCandidateLag((1, Now))),
         ["switchover.catch-up after the stop"] = (2, "leader.restart-in-place", Leader(Stopped, AskSwitchover, WriteMuch).Did(ActionKind.Stop)),
         ["switchover.clients-return"] = (30, "switchover.prepare", Leader(Primary, AskSwitchover).HoldingClients()),
         ["switchover.stay-down"] = (30, "follow.start", Follower(Stopped).HoldingClients()),
         ["sync.leave"] =
-            (4, "shutdown.standby", Follower(Streaming, Fast).Ending() with { Sync = SyncMemory.Empty with { LeavingSinceMs = Now } }),
+            (4, "shutdown.standby", Follower(Streaming, Fast).Ending().WithSync(SyncMemory.Empty with { LeavingSinceMs = Now })),
     };
 
     /// <summary>With the code of the problem.</summary>
     public static readonly Dictionary<string, (string Code, NodeView View)> Reported = new()
     {
-        ["action.look-again"] = (Overdue, Follower(Stopped) with { IsOutdated = true }),
-        ["election.look-again"] = (Overdue, Voter(Detached) with { SeenBeforeVacancy = true }),
+        ["action.look-again"] = (Overdue, Follower(Stopped).WithIsOutdated(true)),
+        ["election.look-again"] = (Overdue, Voter(Detached).WithSeenBeforeVacancy(true)),
         ["election.stood"] = (Overdue, Voter(Detached, static cluster => cluster.Accept(cluster.Stand("b", 1000)))),
         ["follow.former-generation"] = (Overdue, Follower(Detached).In(static state => state with { Generation = state.Generation + 1 })),
         ["follow.not-streaming"] = (ProblemCodes.NotStreaming, Follower(Streaming with { IsStreaming = false })),
         ["follow.refused"] = (ProblemCodes.RefusesAgent, Follower(Refusing)),
         ["follow.wait"] = (Overdue, Follower(Detached, Elect)),
         ["init.adopt-other"] = (Overdue, Founder(static cluster => cluster.Touch("b"))),
-        ["init.directory"] = (Overdue, Adopter() with { DirectoryProblem = "another host may use it" }),
+        ["init.directory"] = (Overdue, Adopter().WithDirectoryProblem("another host may use it")),
         ["init.mark"] = (Overdue, Adopter()),
-        ["init.register"] = (Overdue, Founder() with { State = ClusterState.Empty }),
-        ["init.unprotected"] = (Overdue, Adopter() with { WatchdogProblem = "no device" }),
+        ["init.register"] = (Overdue, Founder().WithState(ClusterState.Empty)),
+        ["init.unprotected"] = (Overdue, Adopter().WithWatchdogProblem("no device")),
         ["leader.refused"] = (ProblemCodes.RefusesAgent, Leader(Refusing with { Role = PostgresRole.Primary })),
         ["leader.start-overdue"] = (Overdue, Leader(new ServerStarting(Now - 400_000), Alone)),
-        ["leader.sync-names"] = (Overdue, Winner(Detached, Strict) with { Sync = SyncMemory.Empty with { Ordered = new(SyncNames.Blocked) } }),
-        ["leader.unread-data"] = (Overdue, Leader(Primary) with { Data = new UnusableData("pg_controldata is missing") }),
-        ["lease.first-renewal"] = (Overdue, Winner(Stopped) with { Lease = null }),
+        ["leader.sync-names"] = (Overdue, Winner(Detached, Strict).WithSync(SyncMemory.Empty with { Ordered = new(SyncNames.Blocked) })),
+        ["leader.unread-data"] = (Overdue, Leader(Primary).WithData(new UnusableData("pg_controldata is missing"))),
+        ["lease.first-renewal"] = (Overdue, Winner(Stopped).WithLease(null)),
         ["pause.await-unbounded"] = (Overdue, Leader(Primary, Pause).Ending()),
-        ["pledge.given"] = (Overdue, Follower(Detached, Fast, Pledge) with { Contact = Gone }),
+        ["pledge.given"] = (Overdue, Follower(Detached, Fast, Pledge).WithContact(Gone)),
         ["pledge.report-first"] = (Overdue, Follower(Detached, Fast)),
         ["standby.history"] = (Overdue, StandbyWinner(Detached with { Timeline = new(2) })),
         ["standby.not-streaming"] = (ProblemCodes.RemoteSilent, StandbyLeader(Detached with { Upstream = RemotePrimary.Name })),
@@ -116,7 +116,7 @@ internal static class WaitingCases
         TestCluster cluster = TestCluster.LedWith("""{"ttl":10,"loop_wait":2,"retry_timeout":3}""", "a", "b", "c").Upgraded();
         cluster.Accept(new ReportCheckpointed(cluster.Lease.Epoch, A, new(500)));
         foreach (Action<TestCluster> step in steps) step(cluster);
-        return TestCluster.Marked(cluster.View(self, server)) with { NowMs = Now, VacancyAtMs = Now };
+        return TestCluster.Marked(cluster.View(self, server)).WithNowMs(Now).WithVacancyAtMs(Now);
     }
 
     private static NodeView Follower(ServerView server, params Action<TestCluster>[] steps) => View(B, server, steps);
@@ -125,7 +125,7 @@ internal static class WaitingCases
         View(B, server, [static cluster => cluster.Expire(), .. steps]);
 
     private static NodeView Leader(ServerView server, params Action<TestCluster>[] steps) =>
-        TestCluster.Holding(View(A, server, steps)) with { Data = Written };
+        TestCluster.Holding(View(A, server, steps)).WithData(Written);
 
     private static NodeView Winner(ServerView server, params Action<TestCluster>[] steps) =>
         TestCluster.Holding(View(A, server, [Elect, .. steps]));
@@ -140,27 +140,25 @@ internal static class WaitingCases
     }
 
     private static NodeView Adopter() =>
-        Founder(static cluster => cluster.Accept(new ClaimInitialization(A, 0, true, 2, 30_000))) with { Server = Primary, Data = Written };
+        Founder(static cluster => cluster.Accept(new ClaimInitialization(A, 0, true, 2, 30_000))).WithServer(Primary).WithData(Written);
 
     private static NodeView Declined(Func<NodeView, NodeView> change) => change(Voter(Detached,
         cluster => cluster.Accept(cluster.Decline("b", NodeDecisions.Decide(change(Voter(Detached))).Reason))));
 
     private static NodeView Failed(this NodeView view, ActionKind kind) =>
-        view with { LastAction = new(kind, false, "failed", Now, ActionContexts.ContextOf(view.State)) };
+        view.WithLastAction(new(kind, false, "failed", Now, ActionContexts.ContextOf(view.State)));
 
     private static NodeView Did(this NodeView view, ActionKind kind) =>
-        view with { LastAction = new(kind, true, "", Now, ActionContexts.ContextOf(view.State)) };
+        view.WithLastAction(new(kind, true, "", Now, ActionContexts.ContextOf(view.State)));
 
-    private static NodeView Ending(this NodeView view) => view with { ShutdownRequested = true, ShutdownAtMs = Now };
+    private static NodeView Ending(this NodeView view) => view.WithShutdownRequested(true).WithShutdownAtMs(Now);
 
-    private static NodeView In(this NodeView view, Func<ClusterState, ClusterState> change) => view with { State = change(view.State) };
+    private static NodeView In(this NodeView view, Func<ClusterState, ClusterState> change) => view.WithState(change(view.State));
 
-    private static NodeView HoldingClients(this NodeView view) => view with
-    {
-        State = view.State with { HeldClients = new(2, 1, view.Self, new(1, 1), ["pooler"], []) },
-        Traits = new() { Poolers = ["pooler"], ResumeTimeoutMs = 30_000 },
-        ClientWatch = new(2, Now, null),
-    };
+    private static NodeView HoldingClients(this NodeView view) => view
+        .WithState(view.State with { HeldClients = new(2, 1, view.Self, new(1, 1), ["pooler"], []) })
+        .WithTraits(new() { Poolers = ["pooler"], ResumeTimeoutMs = 30_000 })
+        .WithClientWatch(new(2, Now, null));
 
     private static Action<TestCluster> Set(string json) => cluster => cluster.Accept(new PatchConfig(json, 0));
 

@@ -90,11 +90,11 @@ public sealed partial class WaitingRuleTests
     {
         (string code, NodeView view) = WaitingCases.Reported[name];
         AssertWaits(name, view);
-        var core = new NodeCore(view.Self, 77, NodeState.Empty);
+        var core = new NodeCore(view.Self, 77, NodeMemory.Empty);
         Assert.DoesNotContain(ProblemCodes.WaitOverdue, Turn(core, view));
         Assert.Contains(code, Turn(core, After(view, 30_001)));
         Assert.Contains(code, Turn(core, After(view, DayMs)));
-        Assert.DoesNotContain(ProblemCodes.WaitOverdue, Turn(core, After(view, DayMs) with { RunningAction = ActionKind.Stop }));
+        Assert.DoesNotContain(ProblemCodes.WaitOverdue, Turn(core, After(view, DayMs).WithRunningAction(ActionKind.Stop)));
     }
 
     [Fact]
@@ -115,24 +115,15 @@ public sealed partial class WaitingRuleTests
     }
 
     /// <summary>A lease is renewed meanwhile, so that its expiry does not pass for the limit of a wait.</summary>
-    private static NodeView After(NodeView view, long ms) => view with
-    {
-        NowMs = view.NowMs + ms,
-        Lease = view.Lease is { } lease ? lease with { DeadlineMs = lease.DeadlineMs + ms } : null,
-    };
+    private static NodeView After(NodeView view, long ms) => view
+        .WithNowMs(view.NowMs + ms)
+        .WithLease(view.Lease is { } lease ? lease with { DeadlineMs = lease.DeadlineMs + ms } : null);
 
     /// <summary>The codes that the node reports after it has decided on a view.</summary>
     private static string[] Turn(NodeCore core, NodeView view)
     {
-        var seen = new Observed
-        {
-            World = view,
-            Own = TestCluster.PeerOf(view.Self.Value),
-            Clock = ExpiryTimers.Empty.Observe(view.State, view.NowMs),
-            StartedMs = 0,
-            LookedMs = view.NowMs,
-            UnderWay = new HashSet<Command>(),
-        };
+        var seen = view
+            .Seen(TestCluster.PeerOf(view.Self.Value), ExpiryTimers.Empty.Observe(view.State, view.NowMs), view.NowMs);
         core.Decide(seen, view);
         return [.. core.See(seen).Report.Problems.Items.Select(static problem => problem.Code)];
     }

@@ -1,0 +1,51 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Memory;
+
+/// <summary>The long actions that began or ended.</summary>
+public sealed record ActionMemory
+{
+    /// <summary>How the last action ended.</summary>
+    public ActionResult? Last { get; init; }
+    /// <summary>What was tried in vain.</summary>
+    public ActionAttempts Attempts { get; init; } = ActionAttempts.None;
+    /// <summary>How the data came here in this life of the agent.</summary>
+    public DataOrigin Origin { get; init; }
+    /// <summary>Whether a promotion was ordered since nothing was left of the instance the last time.</summary>
+    public bool PromotionOrdered { get; init; }
+    /// <summary>How long the start under way may take when its request said so, in milliseconds.</summary>
+    public long? StartTimeoutMs { get; init; }
+
+    internal ActionMemory Before(NodeAction action) => this with
+    {
+        PromotionOrdered = PromotionOrdered || action is PromoteAction,
+        StartTimeoutMs = action switch
+        {
+            RestartAction restart => restart.TimeoutMs,
+            StartPrimaryAction or StartStandbyAction => null,
+            _ => StartTimeoutMs,
+        },
+    };
+
+    internal ActionMemory After(ActionResult ended) => this with
+    {
+        Last = ended,
+        Attempts = Attempts.Observe(ended),
+        Origin = !ended.Succeeded ? Origin : ended.Kind switch
+        {
+            ActionKind.Initialize => DataOrigin.Initialized,
+            ActionKind.Clone => DataOrigin.Cloned,
+            ActionKind.Rewind => DataOrigin.Rewound,
+            ActionKind.RenewIncarnation => DataOrigin.Unknown,
+            _ => Origin,
+        },
+    };
+
+    internal ActionMemory Observe(NodeObservation world, ArmingChange arming) => this with
+    {
+        PromotionOrdered = PromotionOrdered && arming != ArmingChange.Disarm,
+        StartTimeoutMs = !world.IsBusy && world.Server is PrimaryServer or StandbyServer or ServerRefusing ? null : StartTimeoutMs,
+    };
+}

@@ -1,0 +1,60 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Memory;
+
+/// <summary>The upstream and the progress of this member's WAL.</summary>
+public sealed record ReplicationMemory
+{
+    /// <summary>Where the standby was pointed to; null when only PostgreSQL knows.</summary>
+    public KnownUpstream? Upstream { get; init; }
+    /// <summary>When the last look at PostgreSQL began, CLOCK_BOOTTIME milliseconds.</summary>
+    public long LookedMs { get; init; }
+    /// <summary>The newest WAL that was seen to arrive from upstream, when it was seen, and when it was not there yet.</summary>
+    public (Lsn Lsn, long AtMs, long AfterMs) WalArrived { get; init; }
+    /// <summary>How far the standby had replayed at the last look, and when it was first seen there.</summary>
+    public (Lsn Lsn, long AtMs) Replayed { get; init; }
+    /// <summary>Whether recovery stands still over a bad record.</summary>
+    public ReplayWatch Replay { get; init; } = ReplayWatch.None;
+    /// <summary>Whether the upstream that refused this standby is back.</summary>
+    public UpstreamWatch Source { get; init; } = UpstreamWatch.None;
+    /// <summary>Since when this replica gets no WAL from a running upstream; null while it does.</summary>
+    public StreamTracker? Stream { get; init; }
+    /// <summary>Whether the data could have been replaced without this agent seeing it.</summary>
+    public ContinuityTracker Continuity { get; init; } = ContinuityTracker.None;
+    /// <summary>The WAL position that this node lacked in the last turn, and the leadership that it held then; null otherwise.</summary>
+    public (Epoch Epoch, WalPosition Missing)? Reverted { get; init; }
+
+    internal ReplicationMemory Before(NodeAction action) => action switch
+    {
+        StartStandbyAction start => this with { Upstream = new(start.Upstream, true) },
+        FollowAction follow => this with { Upstream = new(follow.Upstream, true) },
+        RestartAction { AsPrimaryUnder: null } restart => this with { Upstream = new(restart.Upstream, true) },
+        _ => this,
+    };
+
+    /// <summary>After a failure only PostgreSQL knows its upstream. A configuration that could not be written leaves the upstream as it was.</summary>
+    internal ReplicationMemory After(ActionResult ended) =>
+        ended.Kind is ActionKind.StartStandby or ActionKind.Follow or ActionKind.Restart && Upstream is { IsBeingSet: true } set
+            ? this with { Upstream = ended.Succeeded ? set with { IsBeingSet = false } : null }
+            : this;
+
+    internal ReplicationMemory Observe(NodeObservation world, ServerView server, WalPosition? missing)
+    {
+        long lookedMs = world.Postgres.LookedMs;
+        return this with
+        {
+            LookedMs = lookedMs,
+            WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
+                ? (streaming.EndOfWal, lookedMs, LookedMs)
+                : WalArrived,
+            Replayed = server is StandbyServer { ReplayLsn: var replayed } && replayed != Replayed.Lsn ? (replayed, lookedMs) : Replayed,
+            Replay = Replay.Observe(world.Self, world.State, world.Data, server, lookedMs, world.Remote.Sight),
+            Reverted = missing is { } lacked && world.State.Lease is { } own && own.Holder == world.Self ? (own.Epoch, lacked) : null,
+            Continuity = Continuity.Observe(world),
+            Source = Source.Observe(world, server),
+            Stream = StreamTracker.Observe(Stream, world, server),
+        };
+    }
+}

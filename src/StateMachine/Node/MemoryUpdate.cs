@@ -1,0 +1,58 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Primary;
+using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Node;
+
+/// <summary>Takes an observation into the memory of every feature. Trackers read the observation, never a view that is half built.</summary>
+internal static class MemoryUpdate
+{
+    public static NodeMemory Of(
+        NodeMemory known, NodeObservation world, ServerView server, LeaseKeeper lease, ArmingChange arming, WalPosition? missing)
+    {
+        long now = world.NowMs, lookedMs = world.Postgres.LookedMs;
+        return known with
+        {
+            Lease = OfLease(known.Lease, world, lease),
+            Actions = known.Actions.Observe(world, arming),
+            Replication = known.Replication.Observe(world, server, missing),
+            Slots = OfSlots(known.Slots, world, server),
+            Sync = SyncKeeper.Observe(world, known.Sync, lookedMs, world.Sync.Contacts),
+            // A primary reaches its standbys, which says nothing of a primary.
+            Pledges = world.State.Leader == world.Self
+                ? known.Pledges
+                : known.Pledges with { Contact = known.Pledges.Contact.Observe(world.Sync.Contacts) },
+            Task = TaskTracker.Observe(known.Task, world, known.Configuration.Version == world.State.Config.Version),
+            Stall = known.Stall.Observe(world, world.Postgres.PortProbe, lookedMs, world.Raft.Timers.LeaseAtMs, known.Sync.IsFailing(now)),
+            RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
+            CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
+            Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs),
+            Clients = known.Clients.Observe(world.State, now),
+        };
+    }
+
+    private static LeaseMemory OfLease(LeaseMemory known, NodeObservation world, LeaseKeeper lease) => known with
+    {
+        Keeper = lease,
+        Clocks = world.Agent.Clocks is { } read ? known.Clocks.Observe(read.BootMs, read.UnixMs) : known.Clocks,
+        SeenMs = world.NowMs,
+        UnrenewedSinceMs = QuorumDecisions.IsUnrenewed(world, lease.Held) ? known.UnrenewedSinceMs ?? world.NowMs : null,
+    };
+
+    private static SlotMemory OfSlots(SlotMemory known, NodeObservation world, ServerView server)
+    {
+        SlotWatch watch = known.Watch.Observe(world.Slots.All, world.NowMs).Observe(server, world.Slots.All, world.NowMs);
+        return known with
+        {
+            Watch = watch,
+            FeedStandbys = FeedStandbys.Of(world, watch, known.FeedStandbys),
+            Copies = known.Copies.Observe(world),
+            Consumed = world.State.Lease is { OwnRenewal: true } held && held.Holder != world.Self ? held.Slots : known.Consumed,
+        };
+    }
+}

@@ -1,0 +1,20 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>The long action that is running.</summary>
+public sealed record ActionObservation
+{
+    /// <summary>The running long action, or null.</summary>
+    public ActionKind? Running { get; init; }
+    /// <summary>Whether the running stop or restart turns clients away already; until then PostgreSQL serves them as before.</summary>
+    public bool Interrupts { get; init; }
+    /// <summary>Whether the initialization under way has come to the first start of PostgreSQL, on a socket of its own.</summary>
+    public bool StartsNewCluster { get; init; }
+    /// <summary>The leader from which the running action copies; null when it copies from nobody, or from a replica.</summary>
+    public NodeName? CopiedLeader { get; init; }
+    /// <summary>
+    /// Whether what is known of the instance is older than what was done to it last: a fence is under way, or no look began since an action or a fence ended.
+    /// </summary>
+    public bool IsOutdated { get; init; }
+}

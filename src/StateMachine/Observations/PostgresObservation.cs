@@ -1,0 +1,23 @@
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>Details of the last look at PostgreSQL.</summary>
+public sealed record PostgresObservation
+{
+    /// <summary>When the look at the instance began, CLOCK_BOOTTIME milliseconds.</summary>
+    public required long LookedMs { get; init; }
+    /// <summary>Start of the postmaster that answers, in Unix microseconds; 0 when none does.</summary>
+    public long PostmasterStartUnixUs { get; init; }
+    /// <summary>
+    /// Whether PostgreSQL is not known to listen as it is configured: it takes another port or address only when it is started again, and is reached until then
+    /// where it was.
+    /// </summary>
+    public bool ListensAsBefore { get; init; }
+    /// <summary>WAL files of the running primary that wait for archive_command.</summary>
+    public int ArchiveWaiting { get; init; }
+    /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
+    public SenderAddress? Sender { get; init; }
+    /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>
+    public string? RejectedSettings { get; init; }
+    /// <summary>The latest probe of the leader's PostgreSQL (<see cref="StateMachine.Node.NodeOutput.Probes"/>).</summary>
+    public PortProbe PortProbe { get; init; } = PortProbe.None;
+}

@@ -1,0 +1,24 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>This node as a member of the Raft group.</summary>
+public sealed record RaftObservation
+{
+    /// <summary>The Raft address that this node registers with its name; empty in models that have no addresses.</summary>
+    public string Address { get; init; } = "";
+    /// <summary>The voter that this node is.</summary>
+    public required Peer Own { get; init; }
+    /// <summary>When this node applied what may expire.</summary>
+    public required ExpiryTimers Timers { get; init; }
+    /// <summary>Whether this node leads the Raft group.</summary>
+    public bool LeadsGroup { get; init; }
+    /// <summary>On the Raft leader: the non-voters that have not asked for the Raft log for a ttl; null if there are none.</summary>
+    public IReadOnlySet<NodeName>? Disconnected { get; init; }
+    /// <summary>Commands that were proposed and whose end is not known: no second copy of one is proposed.</summary>
+    public required IReadOnlySet<Command> UnderWay { get; init; }
+    /// <summary>The latest probe of the Raft directory.</summary>
+    public DiskProbeResult DiskProbe { get; init; } = DiskProbeResult.None;
+}
