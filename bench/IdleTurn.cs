@@ -32,7 +32,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
         var now = 10_000L;
         for (var turn = 0; turn < 20; turn++)
         {
-            foreach (var proposal in core.Step(Look(cluster.State, ++now)).Proposals)
+            foreach (var proposal in core.Step(Look(cluster.State, ++now)).Effects.OfType<Proposal>())
             {
                 cluster.Apply(proposal.Id, proposal.Command);
             }
@@ -41,7 +41,7 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
         var look = Look(cluster.State, now);
         var idle = core.Step(look);
         // That a primary runs is told to the guard at every turn.
-        object[] rest = [.. idle.First.Where(safeguard => safeguard is not SetArming { IsArmed: true }), .. idle.Proposals, .. idle.Effects];
+        object[] rest = [.. idle.Effects.Where(effect => effect is not (Upkeep or SetArming { IsArmed: true }))];
         if (rest.Length > 0)
         {
             throw new InvalidOperationException($"There is still something to do: {string.Join(", ", rest)}");

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
-using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Postgres;
 

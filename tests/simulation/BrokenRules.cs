@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -90,19 +91,19 @@ internal sealed class BrokenRules(World world, SimNode node)
             case Mutation.AdoptedWithoutDeadline when output.Proposals.Any(static proposal => proposal is { NeedsHold: true, Command: CompleteInitialization }):
                 // Sent although nobody who fences knows until when.
                 node.Core.Step(new Unheld(output));
-                return output with { First = [] };
+                return Without(output, static effect => effect is Safeguard);
             case Mutation.UnboundedLeaseExpired when seen.Raft.LeadsGroup && State.Lease is { Unbounded: true } lease:
                 ClusterState bounded = State with { Leadership = AbstractLog.Replace(State.Leadership, lease with { Unbounded = false }) };
                 return output with
                 {
-                    Proposals = output.Proposals.AddRange(
+                    Effects = output.Effects.AddRange(
                         RaftLeaderDuties.Decide(node.Name, bounded, seen.Raft.Timers, seen.NowMs, seen.Agent.StartedMs, seen.Failsafe.Promise)
                         .Where(static duty => duty.Command is ExpireLeader).Select(duty => new Proposal(node.NextId(), duty.Command, false))),
                 };
             case Mutation.ArmedOnlyWhenCurrent when !node.Log.IsCurrent:
-                return output with { First = output.First.RemoveAll(static first => first is SetArming { IsArmed: true }) };
+                return Without(output, static effect => effect is SetArming { IsArmed: true });
             case Mutation.AbsentMembersKept:
-                return output with { Proposals = output.Proposals.RemoveAll(static proposal => proposal.Command is ReleaseMemberSlot) };
+                return Without(output, static effect => effect is Proposal { Command: ReleaseMemberSlot });
             case Mutation.SyncRemovalReversed:
                 RemoveBeforeTheLog(output);
                 return output;
@@ -112,7 +113,9 @@ internal sealed class BrokenRules(World world, SimNode node)
     }
 
     /// <summary>What the node says when an action begins, without the arming.</summary>
-    public NodeOutput Begin(NodeOutput output) => world.Breaks(Mutation.ArmedByObservation) ? output with { First = [] } : output;
+    public NodeOutput Begin(NodeOutput output) => world.Breaks(Mutation.ArmedByObservation) ? Without(output, static effect => effect is Safeguard) : output;
+
+    private static NodeOutput Without(NodeOutput output, Predicate<Effect> match) => output with { Effects = output.Effects.RemoveAll(match) };
 
     /// <summary>What the node reads of its clocks, without the comparison of the two.</summary>
     public ClockReading? Read(ClockReading clocks) => world.Breaks(Mutation.ClocksNotCompared) ? null : clocks;

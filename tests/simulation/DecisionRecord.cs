@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests.StateMachine;
 
 namespace Patroni.Raft.Simulation;
 
@@ -17,14 +18,14 @@ internal sealed class DecisionRecord
     {
         turns++;
         proposals += output.Proposals.Length;
-        effects += output.Effects.Length;
+        effects += output.Decided.Length;
         Mix((ulong)nowMs);
         Mix(node.Value);
         Mix(output.Decision!.Rule);
-        foreach (Safeguard first in output.First)
+        foreach (Safeguard first in output.Safeguards)
             Mix(first is TellLease tell ? (ulong)(tell.Lease?.DeadlineMs ?? -1) : first is SetArming { IsArmed: true } ? 1u : 0);
         foreach (Proposal proposal in output.Proposals) Mix(proposal.Command.GetType().Name);
-        foreach (Effect effect in output.Effects) Mix(effect is RunAction run ? run.Action.GetType().Name : effect.GetType().Name);
+        foreach (Effect effect in output.Decided) Mix(effect is RunAction run ? run.Action.GetType().Name : effect.GetType().Name);
     }
 
     /// <summary>FNV-1a, by words.</summary>

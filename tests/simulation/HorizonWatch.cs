@@ -1,4 +1,4 @@
-using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Simulation;
@@ -17,19 +17,18 @@ internal sealed class HorizonWatch(World world, SimNode node)
     /// <summary>The agent starts.</summary>
     public void Forget() => (isAsking, dueMs, Latest) = (false, 0, null);
 
-    public void Ask(NodeView view)
+    public void Ask(AskForHorizons order)
     {
-        if (view.Memory.Slots.Copies.Unproven.IsEmpty || isAsking || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == node.Name)
-            return;
+        if (isAsking || node.LocalMs < dueMs) return;
         isAsking = true;
-        dueMs = view.NowMs + view.State.Settings.LoopWaitMs;
+        dueMs = node.LocalMs + node.State.Settings.LoopWaitMs;
         int life = node.Life;
         long askedMs = node.LocalMs;
         world.After(world.Rng.Between(1, 50), () =>
         {
-            SimNode primary = world.NodeOf(lease.Holder)!;
+            SimNode primary = world.NodeOf(order.Path[^1])!;
             CatalogHorizons? told = world.CanReach(node, primary) && primary.Pg is { State: Processes.Primary, IsHung: false } pg
-                ? pg.Slots.HorizonsFor(node, lease.Epoch, askedMs)
+                ? pg.Slots.HorizonsFor(node, order.Epoch, askedMs)
                 : null;
             world.After(world.Rng.Between(1, 50), () => node.WhenAwake(() =>
             {

@@ -55,7 +55,9 @@ internal sealed class NodeFile
             IsBusy = isBusy,
             Sender = server is StandbyServer { Upstream: { } from } ? new(from.Value, 5432) : null,
         };
-        return node.Core.Step(read).Configuration is { Step: ConfigurationStep.Files } order ? new(order.Upstream, server is StandbyServer) : null;
+        return node.Core.Step(read).Effects is [TakeConfiguration { Step: ConfigurationStep.Files } order]
+            ? new(order.Upstream, server is StandbyServer)
+            : null;
     }
 }
 

@@ -5,7 +5,6 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -146,24 +145,14 @@ internal sealed class SimNode : SimHost
         if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
         NodeObservation seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
-        NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
+        NodeOutput output = Core.Decide(Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
         DataOracle.CheckBadRecord(this, output.View!);
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
         isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
-        marks.Keep(output.Mark);
-        output = Broken.Say(seen, output);
-        if (output.Awaited is { } standbys) awaited.Keep(standbys);
-        Guard.Address(output.Addresses);
-        Carry(output);
-        if (output.Asks is { } asks) Promises.Ask(asks);
-        if (output.Reaches is { } other) reach.Try(other);
-        if (HasPostgres && SlotPlan.IsDue(output.View!, decision)) slots.Keep(output.View!);
-        horizons.Ask(output.View!);
-        ports.Watch(output.Probes);
-        if (output.LooksAgain) Wake();
+        Carry(Broken.Say(seen, output));
         ArmTimer(output.WakeAtMs);
     }
 
@@ -243,15 +232,18 @@ internal sealed class SimNode : SimHost
         },
     };
 
-    /// <summary>Who fences first, then the log, then the rest.</summary>
+    /// <summary>Executes the effects in order. When a required lease is not acknowledged, the core says what remains to be done.</summary>
     private void Carry(NodeOutput output)
     {
-        bool isHeld = true;
-        foreach (Safeguard first in output.First) isHeld &= Secure(first);
-        if (!isHeld) output = Core.Step(new Unheld(output));
-        foreach (Proposal proposal in output.Proposals)
-            if (Send(proposal) && proposal is { NeedsHold: true, Command: CompleteInitialization }) world.Nemesis.Adopting(this);
-        foreach (Effect effect in output.Effects) Execute(effect);
+        foreach (Effect effect in output.Effects)
+        {
+            if (effect is not Safeguard safeguard) Execute(effect);
+            else if (!Secure(safeguard))
+            {
+                Carry(Core.Step(new Unheld(output)));
+                return;
+            }
+        }
     }
 
     /// <summary>Whether all who fence know it that must.</summary>
@@ -327,6 +319,12 @@ internal sealed class SimNode : SimHost
     {
         switch (effect)
         {
+            case Upkeep upkeep:
+                Keep(upkeep);
+                break;
+            case Proposal proposal:
+                if (Send(proposal) && proposal is { NeedsHold: true, Command: CompleteInitialization }) world.Nemesis.Adopting(this);
+                break;
             case GiveAway release:
                 // The proof; what was decided from may be older than what runs now.
                 if (Pg.Server(0) is ServerStopped) Carry(Core.Step(new ProvenStopped(release.Command)));
@@ -364,27 +362,69 @@ internal sealed class SimNode : SimHost
                 break;
             case RunAction run:
                 if (executor.Running is { } running) throw new InvariantViolation("core", $"{run.Action.Kind} is ordered while {running.Kind} runs");
-                Begin(run.Action, ActionContexts.ContextOf(State));
+                Begin(run);
+                break;
+            case LaunchAction launch:
+                if (launch.Action.Fulfils(Request)) Request = NodeRequest.None;
+                executor.Begin(launch.Action, ActionContexts.ContextOf(State));
+                break;
+            case TurnAgain:
+                Wake();
                 break;
             default:
                 throw new InvariantViolation("core", $"{effect} has no executor");
         }
     }
 
-    private void Begin(NodeAction action, string context)
+    private void Keep(Upkeep upkeep)
     {
-        string? unprotected = FencingDecisions.NeedsWatchdog(action, State.Settings) ? Watchdog.Activate() : null;
-        NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
-        world.Trace.Add(world.Now, Name.Value, output.IsVetoed ? $"{action} does not begin without the watchdog: {unprotected}" : $"{action} begins");
-        if (output.IsVetoed)
+        switch (upkeep)
         {
-            Wake();
-            return;
+            case MarkDirectory order:
+                marks.Keep(order.Mark);
+                break;
+            case AwaitFeedStandbys standbys:
+                awaited.Keep(standbys.Slots);
+                break;
+            case KeepAddresses addresses:
+                Guard.Address(addresses.Order);
+                break;
+            case AskForPromises order:
+                Promises.Ask(order.Round);
+                break;
+            case ReachHost host:
+                reach.Try(host.Node);
+                break;
+            case MaintainSlots order:
+                slots.Keep(order.Plan);
+                break;
+            case AskForHorizons order:
+                horizons.Ask(order);
+                break;
+            case ProbeLeader probe:
+                ports.Watch(probe.Target);
+                break;
+            case LookAgain:
+                Wake();
+                break;
+            case ConfirmName or RunCallback or RetryUpstream or AnswerStillStarting or TendWatchdog:
+                // The models have nothing that these effects would change.
+                break;
+            default:
+                throw new InvariantViolation("core", $"{upkeep} has no executor");
         }
-        if (LastDecision?.Rule == NodeRule.All["restart.scheduled"]) world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
+    }
+
+    private void Begin(RunAction run)
+    {
+        NodeAction action = run.Action;
+        string? unprotected = run.NeedsWatchdog ? Watchdog.Activate() : null;
+        NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
+        bool begins = output.Effects is [.., LaunchAction];
+        world.Trace.Add(world.Now, Name.Value, begins ? $"{action} begins" : $"{action} does not begin without the watchdog: {unprotected}");
+        if (begins && LastDecision?.Rule == NodeRule.All["restart.scheduled"])
+            world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
         Carry(Broken.Begin(output));
-        if (action.Fulfils(Request)) Request = NodeRequest.None;
-        executor.Begin(action, context);
     }
 
     private void BeginFence(string? givesUpStart, string context)

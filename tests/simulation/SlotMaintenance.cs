@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Simulation;
@@ -10,9 +9,9 @@ internal sealed class SlotMaintenance(World world, SimNode node)
     private const long WorkMs = 40;
     private int workOf;
 
-    public void Keep(NodeView view)
+    public void Keep(ImmutableArray<SlotDuty> plan)
     {
-        ImmutableArray<SlotDuty> plan = SlotPlan.Of(view), work = plan.RemoveAll(static duty => duty.Step == SlotStep.Keep);
+        ImmutableArray<SlotDuty> work = plan.RemoveAll(static duty => duty.Step == SlotStep.Keep);
         world.Receiver.CheckReady(node, plan);
         if (workOf == node.Life || work.IsEmpty) return;
         (int life, int server) = (node.Life, node.Pg.Life);

@@ -4,6 +4,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -29,18 +30,18 @@ public sealed partial class HorizonWatch(LocalInstance instance, Action answered
     public CatalogHorizons? Latest => latest;
 
     /// <summary>Asks where that is due. Not for several threads.</summary>
-    public void Ask(NodeView view)
+    public void Ask(AskForHorizons order, ClusterState state, long nowMs)
     {
-        if (view.Memory.Slots.Copies.Unproven.IsEmpty || view.NowMs < dueMs || view.State.Lease is not { } lease || lease.Holder == view.Self) return;
+        if (nowMs < dueMs) return;
         List<Member> path = [];
-        foreach (NodeName name in FeedCascades.Relays(view.Observed, view.Server).Add(lease.Holder))
+        foreach (NodeName name in order.Path)
         {
-            if (!view.State.Members.TryGetValue(name, out Member? member) || member.Report.Host.Length == 0) return;
+            if (!state.Members.TryGetValue(name, out Member? member) || member.Report.Host.Length == 0) return;
             path.Add(member);
         }
         if (Interlocked.Exchange(ref busy, 1) == 1) return;
-        dueMs = view.NowMs + view.State.Settings.LoopWaitMs;
-        _ = Task.Run(() => AskAsync(path, lease.Epoch, view.Memory.Slots.Copies.Unproven, view.NowMs));
+        dueMs = nowMs + state.Settings.LoopWaitMs;
+        _ = Task.Run(() => AskAsync(path, order.Epoch, order.Feeds, nowMs));
     }
 
     /// <summary>Follows the feedback from this standby to the primary, which is the last member of the path.</summary>

@@ -1,13 +1,10 @@
-using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
-using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -57,20 +54,11 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         NodeOutput output = core.Step(look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now));
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
         status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
-        Prepare(output, view);
+        if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
         Carry(output, view);
-        parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Keeper.Held, view.State.Settings);
         parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.Progress.IsMoving;
-        ImmutableArray<SlotDuty> slotPlan = SlotPlan.Of(view);
-        if (SlotPlan.IsDue(view, decision))
-        {
-            parts.Slots.Maintain(slotPlan, seen.BeganMs);
-            parts.Feeds.Maintain(slotPlan, seen.BeganMs);
-        }
-        parts.Horizons.Ask(view);
-        parts.Ports.Watch(output.Probes, view.State);
         parts.Remote.WatchSender(view, seen);
-        status.Publish(output, State, seen, slotPlan, look.ServerVersion);
+        status.Publish(output, State, seen, look.ServerVersion);
         if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
         // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.
         return State.Lease.Keeper.Held is { Unbounded: false } lease && parts.Watchdog.LastKeepAliveMs(lease) is { } last && last > now
@@ -81,7 +69,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
     /// <summary>Brings a changed configuration, dynamic or local, into force when the core lets it: the look of this turn sees the new one.</summary>
     private void Configure(ClusterState state, Observation seen)
     {
-        if (core.Step(parts.Configuration.Read(state, seen, isBusy: !parts.Actions.IsIdleSince(seen))).Configuration is not { } order) return;
+        ConfigRead read = parts.Configuration.Read(state, seen, isBusy: !parts.Actions.IsIdleSince(seen));
+        if (core.Step(read).Effects is not [TakeConfiguration order]) return;
         parts.Configuration.Take(order, state, seen.Data);
         parts.Awaited.Forget();
         if (order.Step != ConfigurationStep.Files) return;
@@ -90,46 +79,36 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
             async running => parts.Configuration.Rewritten(await parts.Executor.ReconfigureAsync(order.Upstream, context, running.Token)),
             failure =>
             {
-                if (failure is null) parts.Callbacks.Reloaded();
+                if (failure is null) parts.Callbacks.Reloaded(State.Callbacks.Told);
             });
     }
 
-    /// <summary>What must be under way before anything is proposed or begun.</summary>
-    private void Prepare(NodeOutput output, NodeView view)
-    {
-        parts.Callbacks.Observe(view);
-        if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
-        parts.Looks.Observer.Want(output.Mark);
-        if (output.LooksAgain) parts.Looks.Trigger();
-        if (output.TriesUpstream) parts.Instance.Controller.Reload();
-        if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
-        if (view is { IsBusy: false, Server: ServerStarting }) parts.Requests.SettleStarting();
-        if (output.Awaited is { } awaited) parts.Awaited.Keep(awaited, view.Observed.Postgres.PostmasterStartUnixUs);
-        // Before anything is given away.
-        parts.Addresses.Turn(output.Addresses, view.NowMs);
-    }
-
-    /// <summary>Who fences is told first, then the log, then the rest is done. What must be held, and is not, keeps its proposals back.</summary>
+    /// <summary>Executes the effects in order. When a required lease is not acknowledged, the core says what remains to be done.</summary>
     private void Carry(NodeOutput output, NodeView view)
     {
-        bool isHeld = true;
-        foreach (Safeguard first in output.First) isHeld &= parts.Fencing.Secure(first);
-        if (!isHeld) output = core.Step(new Unheld(output));
-        foreach (Proposal proposal in output.Proposals)
+        foreach (Effect effect in output.Effects)
         {
-            // A promise may have been given since this turn began.
-            if (proposal.Command is StandForElection stand && !parts.Rounds.Given.TryStand(stand.Vacancy)) continue;
-            voter.Proposer.Post(proposal, TimeSpan.FromMilliseconds(view.State.Settings.RetryTimeoutMs), voter.Mailbox.Wake);
+            if (effect is not Safeguard safeguard) Execute(effect, view);
+            else if (!parts.Fencing.Secure(safeguard))
+            {
+                Carry(core.Step(new Unheld(output)), view);
+                return;
+            }
         }
-        foreach (Effect effect in output.Effects) Execute(effect, view);
-        if (output.Asks is { } asks) parts.Rounds.Ask(asks, view);
-        if (output.Reaches is { } node) parts.Reach.Try(node, view.State);
     }
 
     private void Execute(Effect effect, NodeView view)
     {
         switch (effect)
         {
+            case Upkeep upkeep:
+                Keep(upkeep, view);
+                break;
+            case Proposal proposal:
+                // A promise may have been given since this turn began.
+                if (proposal.Command is StandForElection stand && !parts.Rounds.Given.TryStand(stand.Vacancy)) break;
+                voter.Proposer.Post(proposal, TimeSpan.FromMilliseconds(view.State.Settings.RetryTimeoutMs), voter.Mailbox.Wake);
+                break;
             case GiveAway release:
                 // The next holder takes the addresses at once. Their end here wakes the node.
                 if (!parts.Addresses.AreGone(view.NowMs, view.State.Settings.TtlMs)) break;
@@ -141,7 +120,13 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
                 // The fence was begun beside this turn; its end leads to another look.
                 break;
             case RunAction run:
-                Begin(run.Action, view);
+                Begin(run, view);
+                break;
+            case LaunchAction launch:
+                Launch(launch, view);
+                break;
+            case TurnAgain:
+                voter.Mailbox.Wake();
                 break;
             case CancelAction:
                 parts.Actions.Running?.Cancel();
@@ -188,23 +173,73 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
         }
     }
 
-    private void Begin(NodeAction action, NodeView view)
+    private void Keep(Upkeep upkeep, NodeView view)
+    {
+        switch (upkeep)
+        {
+            case ConfirmName:
+                voter.Raft.ConfirmName(voter.Self.Value);
+                break;
+            case RunCallback due:
+                parts.Callbacks.Run(due.Call);
+                break;
+            case MarkDirectory order:
+                parts.Looks.Observer.Want(order.Mark);
+                break;
+            case RetryUpstream:
+                parts.Instance.Controller.Reload();
+                break;
+            case AnswerStillStarting:
+                parts.Requests.SettleStarting();
+                break;
+            case AwaitFeedStandbys awaited:
+                parts.Awaited.Keep(awaited.Slots, view.Observed.Postgres.PostmasterStartUnixUs);
+                break;
+            case KeepAddresses addresses:
+                parts.Addresses.Turn(addresses.Order, view.NowMs);
+                break;
+            case AskForPromises order:
+                parts.Rounds.Ask(order, view.Report);
+                break;
+            case ReachHost host:
+                parts.Reach.Try(host.Node, view.State);
+                break;
+            case TendWatchdog:
+                parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Keeper.Held, view.State.Settings);
+                break;
+            case MaintainSlots slots:
+                parts.Slots.Maintain(slots.Plan, view.Observed.Postgres.LookedMs);
+                parts.Feeds.Maintain(slots.Plan, view.Observed.Postgres.LookedMs);
+                break;
+            case AskForHorizons order:
+                parts.Horizons.Ask(order, view.State, view.NowMs);
+                break;
+            case ProbeLeader probe:
+                parts.Ports.Watch(probe.Target, view.State);
+                break;
+            case LookAgain:
+                parts.Looks.Trigger();
+                break;
+            default:
+                throw new InvalidOperationException($"{upkeep.GetType().Name} has no executor.");
+        }
+    }
+
+    private void Begin(RunAction run, NodeView view)
     {
         // An action may replace the directory, which must find it empty.
         parts.Looks.Observer.Want(ManagedMark.Keep);
-        string? unprotected = FencingDecisions.NeedsWatchdog(action, view.State.Settings) ? parts.Watchdog.Activate(view.State.Settings) : null;
+        string? unprotected = run.NeedsWatchdog ? parts.Watchdog.Activate(view.State.Settings) : null;
+        Carry(core.Step(new Begins(run.Action) { Unprotected = unprotected }), view);
+    }
+
+    private void Launch(LaunchAction launch, NodeView view)
+    {
+        NodeAction action = launch.Action;
         var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
             (view.Data as PresentData)?.Incarnation ?? default)
         { FeedStandbys = view.Memory.Slots.FeedStandbys };
-        bool isReload = CallbackWatch.IsReload(action, State.Replication.Upstream?.Name);
-        NodeOutput output = core.Step(new Begins(action) { Unprotected = unprotected });
-        if (output.IsVetoed)
-        {
-            voter.Mailbox.Wake();
-            return;
-        }
         parts.Requests.Began(action);
-        Carry(output, view);
         Task copyWritten = parts.Configuration.CopyWritten;
         parts.Actions.Launch(action.Kind, action.CopiedLeader, ActionContexts.ContextOf(view.State),
             async running =>
@@ -214,18 +249,17 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
             },
             failure =>
             {
-                if (failure is null) Succeeded(action, view, isReload);
+                if (failure is null) Succeeded(launch);
                 parts.Requests.Ended(action.Kind, failure, parts.Instance.Former?.ToString());
             });
     }
 
-    /// <summary>Beside the loop, with the view from which the action was decided.</summary>
-    private void Succeeded(NodeAction action, NodeView view, bool isReload)
+    /// <summary>Runs beside the loop.</summary>
+    private void Succeeded(LaunchAction launch)
     {
-        if (isReload) parts.Callbacks.Reloaded();
-        if (action is PromoteAction)
-            foreach (string copy in FeedSlots.Doubtful(view)) parts.TellSlot(copy, SlotFate.Unproven);
-        if (action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer)
+        if (launch.IsReload) parts.Callbacks.Reloaded(State.Callbacks.Told);
+        foreach (string copy in launch.UnprovenCopies) parts.TellSlot(copy, SlotFate.Unproven);
+        if (launch.Action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer)
             parts.Configuration.TakeAgain();
     }
 

@@ -68,7 +68,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     }
 
     /// <summary>Makes the snapshot, after what was decided is done or begun.</summary>
-    public void Publish(NodeOutput output, NodeMemory known, Observation seen, ImmutableArray<SlotDuty> slotPlan, int serverVersion)
+    public void Publish(NodeOutput output, NodeMemory known, Observation seen, int serverVersion)
     {
         (NodeView view, Decision decided) = (output.View!, output.Decision!);
         long now = view.NowMs;
@@ -96,7 +96,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             GroupSilentMs = now - groupSeenMs,
             ArchiveWaiting = seen.ArchiveWaiting,
             ArchivingFails = seen.ArchivingFails,
-            Slots = slotPlan,
+            Slots = output.Effects.OfType<MaintainSlots>().FirstOrDefault()?.Plan ?? SlotPlan.Of(view),
             Vip = parts.Addresses.View(now),
             CertificateTrouble = voter.Certificates.Trouble,
             Site = SiteView.Of(view, seen.Status),

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Failsafe;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
-using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
@@ -43,9 +43,9 @@ internal sealed class PromiseRounds(Voter voter, LocalInstance instance, Func<bo
     }
 
     /// <summary>Asks members for promises, beside the loop: at most one round at a time.</summary>
-    public void Ask(PromisedRound asks, NodeView view)
+    public void Ask(AskForPromises order, MemberReport own)
     {
-        if (Interlocked.Exchange(ref asking, 1) == 0) _ = Task.Run(() => AskAsync(asks, view.Report, SlotPositions.WithoutQuorum(view)));
+        if (Interlocked.Exchange(ref asking, 1) == 0) _ = Task.Run(() => AskAsync(order.Round, own, order.Slots));
     }
 
     private async Task AskAsync(PromisedRound asks, MemberReport own, IReadOnlyList<SlotPosition> slots)

@@ -58,8 +58,11 @@ internal sealed partial class WitnessDriver : IDriver
             ended.TrySetResult(1);
             return output.WakeAtMs;
         }
-        if (output.IsRegistered) voter.Raft.ConfirmName(voter.Self.Value);
-        foreach (Proposal proposal in output.Proposals) voter.Proposer.Post(proposal, ProposalTimeout, voter.Mailbox.Wake);
+        foreach (Effect effect in output.Effects)
+        {
+            if (effect is ConfirmName) voter.Raft.ConfirmName(voter.Self.Value);
+            if (effect is Proposal proposal) voter.Proposer.Post(proposal, ProposalTimeout, voter.Mailbox.Wake);
+        }
         snapshot = MakeSnapshot();
         return output.WakeAtMs;
     }

@@ -97,4 +97,8 @@ public sealed record ResumePoolers(ClientHold Hold, ImmutableArray<string> Poole
 
 /// <summary>Start a long action; at most one runs.</summary>
 /// <param name="Action">The action.</param>
-public sealed record RunAction(NodeAction Action) : Effect;
+public sealed record RunAction(NodeAction Action) : Effect
+{
+    /// <summary>Whether the driver must activate the watchdog first. The core sets this for its output, not in a decision.</summary>
+    public bool NeedsWatchdog { get; init; }
+}

@@ -46,6 +46,8 @@ public sealed record NodeMemory
     public TaskTracker? Task { get; init; }
     /// <summary>The wait that is reported when it lasts; null when there is none.</summary>
     public WaitTracker? Wait { get; init; }
+    /// <summary>What the user's callbacks were told.</summary>
+    public CallbackWatch Callbacks { get; init; } = CallbackWatch.None;
     /// <summary>Number of the last proposal.</summary>
     internal ulong Sequence { get; init; }
 

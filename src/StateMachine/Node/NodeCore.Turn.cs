@@ -11,7 +11,6 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Poolers;
-using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -22,14 +21,15 @@ namespace Patroni.Raft.StateMachine.Node;
 public sealed partial class NodeCore
 {
     private const long DoubtIntervalMs = 100, SynchronousIntervalMs = 50, ShortestPauseMs = 5, ShortestScheduleMs = 10, LongestPauseMs = 60_000;
-    private IReadOnlySet<Command> underWay = ImmutableHashSet<Command>.Empty;
+    /// <summary>The view of the latest turn, to which <see cref="Begins"/> and <see cref="ProvenStopped"/> refer.</summary>
+    private NodeView? latest;
 
     /// <summary>Second half of a turn: what the node does about what it knows.</summary>
-    /// <param name="seen">The look.</param>
-    /// <param name="view">What <see cref="See"/> made of it.</param>
-    public NodeOutput Decide(NodeObservation seen, NodeView view)
+    /// <param name="view">What <see cref="See"/> made of an observation.</param>
+    public NodeOutput Decide(NodeView view)
     {
-        underWay = seen.Raft.UnderWay;
+        latest = view;
+        NodeObservation seen = view.Observed;
         LeaseKeeper proven = state.Lease.Keeper;
         var outbox = new Outbox(proposer, state, seen.Raft.UnderWay);
         bool hasPostgres = view.Observed.Kind == PeerKind.Data, isRefused = ReadinessDecisions.RefusalOf(view) is not null;
@@ -64,29 +64,21 @@ public sealed partial class NodeCore
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
         WaitTracker? wait = WaitTracker.Observe(outbox.State.Wait, decision, view.NowMs);
         if (wait != outbox.State.Wait) outbox.State = outbox.State with { Wait = wait };
-        NodeMemory next = outbox.State;
+        (CallbackWatch callbacks, CallbackCall? callback) = hasPostgres ? outbox.State.Callbacks.Observe(view) : (outbox.State.Callbacks, null);
+        NodeMemory next = callbacks == outbox.State.Callbacks ? outbox.State : outbox.State with { Callbacks = callbacks };
         long wakeAtMs = Math.Min(WakeAtMs(next, seen, view, renews), addresses.FreeAtMs > 0 ? addresses.FreeAtMs : long.MaxValue);
-        return new()
+        var turn = new TurnEffects(view, decision)
         {
-            First = Close(proven, next, adopts ? ArmingChange.Arm : view.Arming),
-            Mark = view.ManagedMark,
-            Awaited = view.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(view.Observed) ? view.Memory.Slots.FeedStandbys : null,
-            Proposals = outbox.Proposals,
-            Effects = effects,
+            Callback = callback,
+            IsRegistered = isRegistered,
             Addresses = addresses,
+            Safeguards = Close(proven, next, adopts ? ArmingChange.Arm : view.Arming),
+            Proposals = outbox.Proposals,
+            Decided = effects,
             Asks = asks,
             Reaches = reaches,
-            Probes = StallRules.TargetOf(view.Observed),
-            Decision = decision,
-            View = view,
-            IsRegistered = isRegistered,
-            LooksAgain = hasPostgres
-                && (view.SeenBeforeVacancy || StallRules.NeedsLook(view, seen.Postgres.LookedMs) || RoutineProposals.NeedsLook(view, seen.Postgres.LookedMs)
-                    || (next.Task is { IsOpen: true, Task.Kind: TaskKind.Verify } && view.NowMs - seen.Postgres.LookedMs >= OperationRules.LookMs)),
-            TriesUpstream = next.Replication.Source.IsDue,
-            WakeAtMs = wakeAtMs,
-            Proven = proven,
         };
+        return new() { Effects = turn.InOrder(), Decision = decision, View = view, WakeAtMs = wakeAtMs, Proven = proven };
     }
 
     /// <summary>Whether the log has this voter as it is; proposes it else.</summary>

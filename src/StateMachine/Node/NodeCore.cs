@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Failsafe;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -32,7 +33,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
     /// <summary>Takes one input.</summary>
     public NodeOutput Step(NodeInput input) => input switch
     {
-        NodeObservation seen => Decide(seen, See(seen)),
+        NodeObservation seen => Decide(See(seen)),
         Ended ended => Keep(state.After(ended.Result)),
         ConfigRead read => Configure(read),
         ConfigStale => Keep(state with { Configuration = state.Configuration.Again() }),
@@ -133,7 +134,7 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
             ? watch with { Taken = (watch.Taken.Version, read.File) }
             : watch with { Taken = (read.State.Config.Version, read.File), Version = read.State.Config.Version };
         state = (next.Taken == watch.Taken ? state : state.Anew()) with { Configuration = next };
-        return new() { Configuration = new(step, next.KeepsCopying(read.FollowsPrimary, read.State), UpstreamOf(read.State, read.Sender)) };
+        return new() { Effects = [new TakeConfiguration(step, next.KeepsCopying(read.FollowsPrimary, read.State), UpstreamOf(read.State, read.Sender))] };
     }
 
     /// <summary>The member that the standby follows: the one it was pointed to, or the one that PostgreSQL names.</summary>
@@ -162,9 +163,11 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
     /// </summary>
     private NodeOutput Begin(NodeAction action, string? unprotected)
     {
-        if (action.MayMakeWritable && unprotected is not null) return new() { IsVetoed = true };
+        if (action.MayMakeWritable && unprotected is not null) return new() { Effects = [new TurnAgain()] };
+        var launch = new LaunchAction(action, CallbackWatch.IsReload(action, state.Replication.Upstream?.Name),
+            action is PromoteAction && latest is not null ? FeedSlots.Doubtful(latest) : SlotNames.None);
         state = state.Before(action);
-        return action.MayMakeWritable ? new() { First = [new SetArming(true)] } : NodeOutput.Nothing;
+        return new() { Effects = action.MayMakeWritable ? [new SetArming(true), launch] : [launch] };
     }
 
     /// <summary>
@@ -173,16 +176,19 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
     /// </summary>
     private NodeOutput GiveAway(ReleaseLeader release)
     {
+        IReadOnlySet<Command> underWay = latest?.Observed.Raft.UnderWay ?? ImmutableHashSet<Command>.Empty;
         var outbox = new Outbox(proposer, state with { Lease = state.Lease with { Keeper = state.Lease.Keeper.GiveUp(release) } }, underWay);
         outbox.Post(release);
         LeaseKeeper given = outbox.State.Lease.Keeper;
-        return new() { First = Close(given, outbox.State, ArmingChange.Keep), Proposals = outbox.Proposals, Proven = given };
+        return new() { Effects = [.. Close(given, outbox.State, ArmingChange.Keep), .. outbox.Proposals], Proven = given };
     }
 
+    /// <summary>The effects after the required lease, which is the last safeguard, without the proposals that depend on that lease.</summary>
     private NodeOutput Withhold(NodeOutput output)
     {
         state = state with { Lease = state.Lease with { Keeper = output.Proven, Told = output.Proven.Held } };
-        return output with { First = [], Proposals = output.Proposals.RemoveAll(static proposal => proposal.NeedsHold) };
+        IEnumerable<Effect> rest = output.Effects.SkipWhile(static effect => effect is not TellLease { IsRequired: true }).Skip(1);
+        return output with { Effects = [.. rest.Where(static effect => effect is not Proposal { NeedsHold: true })] };
     }
 
     /// <summary>

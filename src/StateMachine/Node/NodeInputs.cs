@@ -1,6 +1,5 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 
@@ -23,7 +22,7 @@ public sealed record Interrupted : NodeInput;
 public sealed record Ended(ActionResult Result) : NodeInput;
 
 /// <summary>
-/// The configuration that there is, shown before each look at the world once the state is current. The answer is <see cref="NodeOutput.Configuration"/>.
+/// The configuration that there is, shown before each look at the world once the state is current. The answer is <see cref="TakeConfiguration"/>.
 /// </summary>
 /// <param name="State">The applied state.</param>
 /// <param name="File">How often the node's own file was read anew in this life of the agent.</param>
@@ -55,7 +54,7 @@ public sealed record ConfigUnwritten(long NowMs) : NodeInput;
 /// <param name="Action">The action.</param>
 public sealed record Begins(NodeAction Action) : NodeInput
 {
-    /// <summary>Why the watchdog that <see cref="FencingDecisions.NeedsWatchdog"/> asks for is required and does not run; null when nothing is missing.</summary>
+    /// <summary>Why the watchdog that <see cref="RunAction.NeedsWatchdog"/> asks for is required and does not run; null when nothing is missing.</summary>
     public string? Unprotected { get; init; }
 }
 

@@ -18,6 +18,6 @@ public sealed record PostgresObservation
     public SenderAddress? Sender { get; init; }
     /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>
     public string? RejectedSettings { get; init; }
-    /// <summary>The latest probe of the leader's PostgreSQL (<see cref="StateMachine.Node.NodeOutput.Probes"/>).</summary>
+    /// <summary>The latest probe of the leader's PostgreSQL (<see cref="StateMachine.Node.ProbeLeader"/>).</summary>
     public PortProbe PortProbe { get; init; } = PortProbe.None;
 }

@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;

@@ -43,11 +43,11 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         NodeOutput output = core.Step(Look(5_100));
-        var told = Assert.IsType<TellLease>(output.First[0]);
+        var told = Assert.IsType<TellLease>(output.Safeguards[0]);
         long ttl = cluster.Lease.TtlMs;
         Assert.Equal(new HeldLease(cluster.Lease.Epoch, 5_000 + ttl - LeaseTimings.DriftMarginMs(ttl), false), told.Lease);
         Assert.False(told.IsRequired);
-        Assert.Equal(new SetArming(true), output.First[1]);
+        Assert.Equal(new SetArming(true), output.Safeguards[1]);
         Assert.Equal("leader.report-checkpointed", output.Decision!.Rule);
     }
 
@@ -62,11 +62,38 @@ public sealed class NodeCoreTests
 
         NodeOutput output = core.Step(Look(9_000));
         Assert.True(Renewal(output).NeedsHold);
-        Assert.False(Assert.Single(output.First.OfType<TellLease>(), static tell => tell.IsRequired).Lease!.Unbounded);
+        Assert.False(Assert.Single(output.Safeguards.OfType<TellLease>(), static tell => tell.IsRequired).Lease!.Unbounded);
 
         NodeOutput rest = core.Step(new Unheld(output));
         Assert.DoesNotContain(rest.Proposals, static proposal => proposal.Command is RenewLeader);
         Assert.True(core.State.Lease.Keeper.Held!.Unbounded);
+    }
+
+    [Fact]
+    public void Effects_are_ordered_as_addresses_then_safeguards_then_proposals_then_the_decision()
+    {
+        Prove(5_000);
+
+        NodeOutput output = core.Step(Look(9_000, null, static view => view.WithShutdownRequested(true)));
+
+        Type[] order = [typeof(KeepAddresses), typeof(TellLease), typeof(SetArming), typeof(Proposal), typeof(RunAction), typeof(TendWatchdog)];
+        Type[] found = [.. output.Effects.Select(static effect => effect.GetType()).Where(order.Contains)];
+        Assert.Equal(order, found.Distinct());
+        Assert.Equal(found.OrderBy(type => Array.IndexOf(order, type)), found);
+    }
+
+    [Fact]
+    public void Unacknowledged_lease_leaves_the_later_effects_and_repeats_no_earlier_one()
+    {
+        cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
+        Prove(5_000);
+        core.Step(Look(5_100));
+        cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
+
+        NodeOutput rest = core.Step(new Unheld(core.Step(Look(9_000))));
+
+        Assert.DoesNotContain(rest.Effects, static effect => effect is Safeguard or KeepAddresses or MarkDirectory);
+        Assert.Contains(new TendWatchdog(), rest.Effects);
     }
 
     /// <summary>Scripts and alerts take "initdb failed" and "crashed" at their word.</summary>
@@ -216,11 +243,11 @@ public sealed class NodeCoreTests
         NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world
             .WithData((PresentData)world.Data with { ShutDownCleanly = true })
             .WithShutdownRequested(true)));
-        ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(stopped.Effects)).Command;
+        ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(stopped.Decided)).Command;
         Assert.DoesNotContain(stopped.Proposals, static proposal => proposal.Command is ReleaseLeader);
 
         NodeOutput proven = core.Step(new ProvenStopped(release));
-        Assert.Null(Assert.IsType<TellLease>(Assert.Single(proven.First)).Lease);
+        Assert.Null(Assert.IsType<TellLease>(Assert.Single(proven.Safeguards)).Lease);
         Assert.Equal(release, Assert.Single(proven.Proposals).Command);
         // There is no way back under this epoch.
         Assert.Null(core.Step(Look(5_200)).View!.Lease);
@@ -229,8 +256,8 @@ public sealed class NodeCoreTests
     [Fact]
     public void What_may_make_the_instance_writable_is_armed_before_it_begins()
     {
-        Assert.Equal(new SetArming(true), Assert.Single(core.Step(new Begins(new PromoteAction(cluster.Lease.Epoch))).First));
-        Assert.Empty(core.Step(new Begins(new StopAction(false))).First);
+        Assert.Equal(new SetArming(true), Assert.Single(core.Step(new Begins(new PromoteAction(cluster.Lease.Epoch))).Safeguards));
+        Assert.Empty(core.Step(new Begins(new StopAction(false))).Safeguards);
     }
 
     [Fact]
@@ -244,7 +271,7 @@ public sealed class NodeCoreTests
 
         NodeOutput vetoed = core.Step(new Begins(promotion) { Unprotected = "/dev/watchdog cannot be written to" });
         Assert.True(vetoed.IsVetoed);
-        Assert.Empty(vetoed.First);
+        Assert.Empty(vetoed.Safeguards);
         Assert.False(core.State.Actions.PromotionOrdered);
         Assert.False(core.Step(new Begins(promotion)).IsVetoed);
     }
@@ -254,8 +281,8 @@ public sealed class NodeCoreTests
     {
         Prove(4_900);
         NodeOutput output = core.Step(Look(5_000, new ServerStopped(), static world => world.WithIsOutdated(true)));
-        Assert.DoesNotContain(output.First, static first => first is SetArming);
-        Assert.Empty(output.Effects);
+        Assert.DoesNotContain(output.Safeguards, static first => first is SetArming);
+        Assert.Empty(output.Decided);
         Assert.Equal("action.look-again", output.Decision!.Rule);
     }
 
@@ -264,9 +291,9 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         HeldLease held = core.Step(Look(5_100)).View!.Lease!;
-        Assert.DoesNotContain(core.Step(Look(5_200)).First, static first => first is TellLease);
+        Assert.DoesNotContain(core.Step(Look(5_200)).Safeguards, static first => first is TellLease);
         core.Step(new Interrupted());
-        Assert.Equal(held, Assert.IsType<TellLease>(core.Step(Look(5_300)).First[0]).Lease);
+        Assert.Equal(held, Assert.IsType<TellLease>(core.Step(Look(5_300)).Safeguards[0]).Lease);
     }
 
     [Fact]

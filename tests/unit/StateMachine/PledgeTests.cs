@@ -217,7 +217,7 @@ public sealed class PledgeTests
         Contact refused = new(A, ContactKind.Refused, 10_000, 10_001);
         Assert.Equal(("pledge.watch", (NodeName?)A), (Turn(10_110, refused).Decision!.Rule, core.State.Pledges.Contact.Node));
         NodeOutput gone = Turn(10_400, refused with { BeganMs = 10_350, EndedMs = 10_351 });
-        FollowAction detach = Assert.IsType<FollowAction>(Assert.IsType<RunAction>(Assert.Single(gone.Effects)).Action);
+        FollowAction detach = Assert.IsType<FollowAction>(Assert.IsType<RunAction>(Assert.Single(gone.Decided)).Action);
         Assert.Null(detach.Upstream);
         core.Step(new Begins(detach));
         core.Step(new Ended(new(ActionKind.Follow, true, "", 10_450, "")));

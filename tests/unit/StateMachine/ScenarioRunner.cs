@@ -110,7 +110,7 @@ internal sealed class ScenarioRunner
             .WithMayBeWritable(server is PrimaryServer).WithIsManaged(true)
             .Seen(TestCluster.PeerOf(node.Value), clock, nowMs));
         var text = new StringBuilder($"{output.Decision!.Rule}: {output.Decision.Reason}\n");
-        foreach (Effect effect in output.Effects) text.Append($"  does {(effect is RunAction run ? run.Action.Kind : effect.GetType().Name)}\n");
+        foreach (Effect effect in output.Decided) text.Append($"  does {(effect is RunAction run ? run.Action.Kind : effect.GetType().Name)}\n");
         foreach (Proposal proposal in output.Proposals)
         {
             string answer = Apply((proposal.Id, proposal.Command));

@@ -124,7 +124,7 @@ public sealed partial class WaitingRuleTests
     {
         var seen = view
             .Seen(TestCluster.PeerOf(view.Self.Value), ExpiryTimers.Empty.Observe(view.State, view.NowMs), view.NowMs);
-        core.Decide(seen, view);
+        core.Decide(view);
         return [.. core.See(seen).Report.Problems.Items.Select(static problem => problem.Code)];
     }
 

@@ -1,11 +1,10 @@
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
-using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Actions;
+namespace Patroni.Raft.StateMachine.Memory;
 
 /// <summary>What a callback is told; the first of its three arguments.</summary>
 public enum CallbackAction
