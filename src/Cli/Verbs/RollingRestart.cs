@@ -3,6 +3,7 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Verbs;
 

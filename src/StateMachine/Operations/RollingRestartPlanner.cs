@@ -105,8 +105,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             : new Wait($"a candidate for the switchover ({choice.Refusal})");
     }
 
-    private static OperationMove AfterDrain(Operation operation, OperationStep step, RollingRestartOrder order,
-        RollingRestartParameters parameters, PlanInput input)
+    private static OperationMove AfterDrain(
+        Operation operation, OperationStep step, RollingRestartOrder order, RollingRestartParameters parameters, PlanInput input)
     {
         ClusterState state = input.State;
         // A failover, or an operator, has changed the member's place in the order.
