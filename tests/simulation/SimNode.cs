@@ -1,7 +1,10 @@
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
-using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -57,7 +60,7 @@ internal sealed class SimNode : SimHost
         HasRoom = world.Options.Plot != Plot.BestCopy || world.Rng.Chance(0.7);
     }
 
-    public NodeCore Core { get; private set; } = new(default, 0, NodeState.Empty);
+    public NodeCore Core { get; private set; } = new(default, 0, NodeMemory.Empty);
     /// <summary>Number of this life of the agent, from which ids of proposals are made.</summary>
     public ulong Proposer { get; private set; }
     /// <summary>Whether its disk can take a second copy of the data.</summary>
@@ -78,7 +81,7 @@ internal sealed class SimNode : SimHost
     public Wal? RestoredCopy { get; set; }
 
     /// <summary>The lease proof in force on this host, in the agent or left behind for the guard.</summary>
-    public HeldLease? Held => AgentUp ? Broken.Believe(Core.State.Lease.Held) : Guard.Lease;
+    public HeldLease? Held => AgentUp ? Broken.Believe(Core.State.Lease.Keeper.Held) : Guard.Lease;
 
     /// <summary>What <c>/primary</c> answers now, from the agent's last knowledge.</summary>
     public bool AnswersAsPrimary =>
@@ -88,7 +91,8 @@ internal sealed class SimNode : SimHost
 
     /// <summary>What <c>/primary</c> looks at: the core's doubt, and whether its next turn will doubt.</summary>
     private bool IsInDoubt =>
-        Core.State.Lease.IsInDoubt || (ReadClocks(LocalMs) is { } read && Core.State.Clocks.HasJumped(read.BootMs, read.UnixMs, State.Settings.TtlMs));
+        Core.State.Lease.Keeper.IsInDoubt
+            || (ReadClocks(LocalMs) is { } read && Core.State.Lease.Clocks.HasJumped(read.BootMs, read.UnixMs, State.Settings.TtlMs));
 
     private ClockReading? ReadClocks(long now) => Broken.Read(new(now, WallClock));
 
@@ -115,7 +119,7 @@ internal sealed class SimNode : SimHost
         remote.Forget();
         marks.Forget();
         Promises.Restore();
-        Core = new(Name, Proposer, Guard.Lease is { } left ? NodeState.Empty.Restore(left) : NodeState.Empty);
+        Core = new(Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
         if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
         Log.Recover();
         world.Trace.Add(world.Now, Name.Value, $"agent starts at entry {Log.Applied}");
@@ -138,95 +142,108 @@ internal sealed class SimNode : SimHost
     private void Turn()
     {
         Hypervisor.ClocksAreRead();
-        if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, NodeDecisions.ContextOf(State));
-        Observed seen = Broken.Look(Look(LocalMs));
+        if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
+        NodeObservation seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
-        NodeOutput output = Core.Decide(seen, Broken.See(Core.See(seen)));
+        NodeOutput output = Core.Decide(Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
         DataOracle.CheckBadRecord(this, output.View!);
         world.Decisions.Add(world.Now, Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
         isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
-        marks.Keep(output.Mark);
-        output = Broken.Say(seen, output);
-        if (output.Awaited is { } standbys) awaited.Keep(standbys);
-        Guard.Address(output.Addresses);
-        Carry(output);
-        if (output.Asks is { } asks) Promises.Ask(asks);
-        if (output.Reaches is { } other) reach.Try(other);
-        if (HasPostgres && SlotPlan.IsDue(output.View!, decision)) slots.Keep(output.View!);
-        horizons.Ask(output.View!);
-        ports.Watch(output.Probes);
-        if (output.LooksAgain) Wake();
+        Carry(Broken.Say(seen, output));
         ArmTimer(output.WakeAtMs);
     }
 
-    private Observed Look(long now) => new()
-    {
-        World = LookAround(now),
-        Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind),
-        Clock = Log.Clock,
-        LeadsGroup = Log.BelievesToLead,
-        StartedMs = startedMs,
-        LookedMs = now,
-        Clocks = ReadClocks(now),
-        DataProbe = DataDisk.Probe(startedMs),
-        RaftProbe = RaftDisk.Probe(startedMs),
-        PortProbe = ports.Latest,
-        Promised = Promises.TakePromised(),
-        IsAsking = Promises.IsAsking,
-        Contacts = reach.TakeContacts(),
-        IsReaching = reach.IsUnderWay,
-        UnderWay = inFlight,
-    };
-
-    private NodeView LookAround(long now) => new()
+    private NodeObservation Look(long now) => new()
     {
         Self = Name,
         Kind = Kind,
-        RaftAddress = $"{Name}:7000",
         NowMs = now,
         UnixNowMs = WallClock,
         State = State,
         StateIsCurrent = Log.IsCurrent,
-        GuardMissingSinceMs = Guard.MissingSinceMs is { } since ? Math.Max(since, startedMs) : null,
-        GuardProblem = "none can be started",
-        WatchdogProblem = Watchdog.Problem,
-        Promise = Promises.Current(now),
         Data = Pg.Data(),
-        IsManaged = Pg.IsManaged,
         Server = Pg.Server(Clock.Local(Pg.SinceMs)),
-        MayBeWritable = MayBeWritable,
-        RunningAction = executor.Running?.Kind,
-        CopiedLeader = executor.Running?.CopiedLeader,
-        IsOutdated = fencing,
-        Mark = Pg.HasData ? Pg.Mark : null,
-        FollowMark = Pg.HasData ? Pg.FollowMark : null,
         Traits = Traits,
         Report = report.Now(),
-        Slots = Pg.Slots.Look(),
-        BootstrapConfigJson = world.Options.BootstrapConfigJson,
-        ExpectedPeers = world.Nodes.Count,
-        Horizons = horizons.Latest,
-        Remote = remote.Sight,
-        ShutdownRequested = ShutdownRequested,
-        ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
-        Request = Request,
-        Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
-        Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
-        PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
+        Raft = new()
+        {
+            Address = $"{Name}:7000",
+            Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind),
+            Timers = Log.Clock,
+            LeadsGroup = Log.BelievesToLead,
+            DiskProbe = RaftDisk.Probe(startedMs),
+            UnderWay = inFlight,
+        },
+        Fencing = new()
+        {
+            GuardMissingSinceMs = Guard.MissingSinceMs is { } since ? Math.Max(since, startedMs) : null,
+            GuardProblem = "none can be started",
+            WatchdogProblem = Watchdog.Problem,
+            IsArmed = MayBeWritable,
+        },
+        Failsafe = new()
+        {
+            Promise = Promises.Current(now),
+            Promised = Promises.TakePromised(),
+            IsAsking = Promises.IsAsking,
+        },
+        Directory = new()
+        {
+            IsManaged = Pg.IsManaged,
+            PromotionMark = Pg.HasData ? Pg.Mark : null,
+            FollowMark = Pg.HasData ? Pg.FollowMark : null,
+            DiskProbe = DataDisk.Probe(startedMs),
+        },
+        Action = new()
+        {
+            Running = executor.Running?.Kind,
+            CopiedLeader = executor.Running?.CopiedLeader,
+            IsOutdated = fencing,
+        },
+        Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
+        Bootstrap = new() { ConfigJson = world.Options.BootstrapConfigJson, ExpectedPeers = world.Nodes.Count },
+        Remote = new() { Sight = remote.Sight },
+        Agent = new()
+        {
+            ShutdownRequested = ShutdownRequested,
+            ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
+            StartedMs = startedMs,
+            Clocks = ReadClocks(now),
+        },
+        Request = new()
+        {
+            Kind = Request,
+            Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
+        },
+        Sync = new()
+        {
+            Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
+            Contacts = reach.TakeContacts(),
+            IsReaching = reach.IsUnderWay,
+        },
+        Postgres = new()
+        {
+            PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
+            LookedMs = now,
+            PortProbe = ports.Latest,
+        },
     };
 
-    /// <summary>Who fences first, then the log, then the rest.</summary>
+    /// <summary>Executes the effects in order. When a required lease is not acknowledged, the core says what remains to be done.</summary>
     private void Carry(NodeOutput output)
     {
-        bool isHeld = true;
-        foreach (Safeguard first in output.First) isHeld &= Secure(first);
-        if (!isHeld) output = Core.Step(new Unheld(output));
-        foreach (Proposal proposal in output.Proposals)
-            if (Send(proposal) && proposal is { NeedsHold: true, Command: CompleteInitialization }) world.Nemesis.Adopting(this);
-        foreach (Effect effect in output.Effects) Execute(effect);
+        foreach (Effect effect in output.Effects)
+        {
+            if (effect is not Safeguard safeguard) Execute(effect);
+            else if (!Secure(safeguard))
+            {
+                Carry(Core.Step(new Unheld(output)));
+                return;
+            }
+        }
     }
 
     /// <summary>Whether all who fence know it that must.</summary>
@@ -302,12 +319,18 @@ internal sealed class SimNode : SimHost
     {
         switch (effect)
         {
+            case Upkeep upkeep:
+                Keep(upkeep);
+                break;
+            case Proposal proposal:
+                if (Send(proposal) && proposal is { NeedsHold: true, Command: CompleteInitialization }) world.Nemesis.Adopting(this);
+                break;
             case GiveAway release:
                 // The proof; what was decided from may be older than what runs now.
                 if (Pg.Server(0) is ServerStopped) Carry(Core.Step(new ProvenStopped(release.Command)));
                 break;
             case Fence fence:
-                BeginFence(fence.GivesUpStart, NodeDecisions.ContextOf(State));
+                BeginFence(fence.GivesUpStart, ActionContexts.ContextOf(State));
                 break;
             case RefuseRequest:
                 Request = NodeRequest.None;
@@ -339,27 +362,69 @@ internal sealed class SimNode : SimHost
                 break;
             case RunAction run:
                 if (executor.Running is { } running) throw new InvariantViolation("core", $"{run.Action.Kind} is ordered while {running.Kind} runs");
-                Begin(run.Action, NodeDecisions.ContextOf(State));
+                Begin(run);
+                break;
+            case LaunchAction launch:
+                if (launch.Action.Fulfils(Request)) Request = NodeRequest.None;
+                executor.Begin(launch.Action, ActionContexts.ContextOf(State));
+                break;
+            case TurnAgain:
+                Wake();
                 break;
             default:
                 throw new InvariantViolation("core", $"{effect} has no executor");
         }
     }
 
-    private void Begin(NodeAction action, string context)
+    private void Keep(Upkeep upkeep)
     {
-        string? unprotected = NodeDecisions.NeedsWatchdog(action, State.Settings) ? Watchdog.Activate() : null;
-        NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
-        world.Trace.Add(world.Now, Name.Value, output.IsVetoed ? $"{action} does not begin without the watchdog: {unprotected}" : $"{action} begins");
-        if (output.IsVetoed)
+        switch (upkeep)
         {
-            Wake();
-            return;
+            case MarkDirectory order:
+                marks.Keep(order.Mark);
+                break;
+            case AwaitFeedStandbys standbys:
+                awaited.Keep(standbys.Slots);
+                break;
+            case KeepAddresses addresses:
+                Guard.Address(addresses.Order);
+                break;
+            case AskForPromises order:
+                Promises.Ask(order.Round);
+                break;
+            case ReachHost host:
+                reach.Try(host.Node);
+                break;
+            case MaintainSlots order:
+                slots.Keep(order.Plan);
+                break;
+            case AskForHorizons order:
+                horizons.Ask(order);
+                break;
+            case ProbeLeader probe:
+                ports.Watch(probe.Target);
+                break;
+            case LookAgain:
+                Wake();
+                break;
+            case ConfirmName or RunCallback or RetryUpstream or AnswerStillStarting or TendWatchdog:
+                // The models have nothing that these effects would change.
+                break;
+            default:
+                throw new InvariantViolation("core", $"{upkeep} has no executor");
         }
-        if (LastDecision?.Rule == NodeRule.All["restart.scheduled"]) world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
+    }
+
+    private void Begin(RunAction run)
+    {
+        NodeAction action = run.Action;
+        string? unprotected = run.NeedsWatchdog ? Watchdog.Activate() : null;
+        NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
+        bool begins = output.Effects is [.., LaunchAction];
+        world.Trace.Add(world.Now, Name.Value, begins ? $"{action} begins" : $"{action} does not begin without the watchdog: {unprotected}");
+        if (begins && LastDecision?.Rule == NodeRule.All["restart.scheduled"])
+            world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
         Carry(Broken.Begin(output));
-        if (action.Fulfils(Request)) Request = NodeRequest.None;
-        executor.Begin(action, context);
     }
 
     private void BeginFence(string? givesUpStart, string context)

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Addresses;

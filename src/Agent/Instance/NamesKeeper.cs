@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Decisions;
-using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Agent.Instance;
 

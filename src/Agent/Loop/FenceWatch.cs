@@ -1,5 +1,6 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Agent.Loop;
 

@@ -4,8 +4,11 @@ using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Agent.Node;
 

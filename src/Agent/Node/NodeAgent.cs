@@ -9,6 +9,9 @@ using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
@@ -42,7 +45,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, GuardCommand guardCommand, ILoggerFactory loggers, Func<LogBacklog> backlog)
         : base(new(configuration, cluster, raft, loggers, backlog), loggers.CreateLogger<NodeAgent>())
     {
-        parts = new(Voter, guardCommand, () => driver!.State.Lease.Held);
+        parts = new(Voter, guardCommand, () => driver!.State.Lease.Keeper.Held);
         driver = new(parts, Voter);
     }
 
@@ -74,7 +77,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         parts.Owner.Start();
         (int? code, Task work) = await DriveAsync(driver, driver.Ended, Task.Run(() => parts.Looks.RunAsync(() => parts.Actions.Number)));
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
-        if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Held is not { Unbounded: true })
+        if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);
         await EndAsync(work);
         // In a container everything ends with the agent, and an address would stay where nothing serves it.
@@ -109,7 +112,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             ? await new RestoredCopy(parts.Instance.Settings).ReadFinishedAsync(cancellation)
             : (null, null);
         if (problem is not null) return new(false, problem);
-        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, NodeDecisions.WhyNotCurrent);
+        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, ReadinessDecisions.WhyNotCurrent);
         parts.Actions.RereadData(parts.Looks.Latest);
         if (parts.Requests.AskRestart(timeout, restored) is not { } pending) return InProgress(ActionKind.Restart);
         Voter.Mailbox.Wake();
@@ -132,7 +135,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <inheritdoc/>
     public async Task<OperationResult> ReinitializeAsync(bool force, bool fromLeader, CancellationToken cancellation)
     {
-        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, NodeDecisions.WhyNotCurrent);
+        if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, ReadinessDecisions.WhyNotCurrent);
         ClusterState state = Voter.Cluster.Current.State;
         if (state.Leader == Voter.Self) return new(false, "I am the leader, can not reinitialize");
         if (state.Leadership is not Led) return new(false, "Cluster has no leader, can not reinitialize");
@@ -209,7 +212,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
 
     /// <summary>Whether the next turn will doubt the lease, see <see cref="ClockWatch"/>.</summary>
     private bool HaveClocksJumped(DynamicConfiguration settings) =>
-        NodeLook.ReadClocks() is { } read && driver.State.Clocks.HasJumped(read.BootMs, read.UnixMs, settings.TtlMs);
+        NodeLook.ReadClocks() is { } read && driver.State.Lease.Clocks.HasJumped(read.BootMs, read.UnixMs, settings.TtlMs);
 
     private static OperationResult InProgress(ActionKind kind) => new(false, kind switch
     {

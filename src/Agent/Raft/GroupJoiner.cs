@@ -7,7 +7,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 
 namespace Patroni.Raft.Agent.Raft;
 

@@ -3,9 +3,8 @@ using System.Net;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -249,8 +248,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         string text = RaftAddress.Format(endpoint);
         Peer? peer = state.Peers.Values.FirstOrDefault(p => p.RaftAddress == text);
         // Programs of earlier levels cannot read it, and do not ask for it.
-        VacancyId? stopped = isStopped && state.FeatureLevel >= ClusterStateMachine.LongMemoryLevel ? state.Vacancy?.Id : null;
-        if (peer is not null && ClusterStateMachine.WhyNotRemoved(state, peer.Name, stopped is not null) is { } kept) return new(false, kept.Why.Sentence);
+        VacancyId? stopped = isStopped && state.FeatureLevel >= FeatureLevels.LongMemoryLevel ? state.Vacancy?.Id : null;
+        if (peer is not null && ClusterChecks.WhyNotRemoved(state, peer.Name, stopped is not null) is { } kept) return new(false, kept.Why.Sentence);
         MembershipChange change = await raft.RemoveMemberAsync(endpoint, cancellation);
         if (!change.Succeeded && change.Status != MembershipChangeStatus.NotMember) return new(false, Explain(change, ""));
         if (peer is not null)

@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Endpoints;
 
@@ -112,7 +113,7 @@ internal static class ConfigEndpoints
     /// </summary>
     private static string[] Notes(ClusterState state)
     {
-        string[] now = SettingNotices.OfNow(state) is { } note ? [note] : [];
+        string[] now = StateNotices.OfNow(state) is { } note ? [note] : [];
         return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported)
             .Concat(now).Select(SettingNotices.ForHeader)];
     }

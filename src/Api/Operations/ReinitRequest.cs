@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Hosting;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -4,7 +4,7 @@ using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Guard.Client;
 

@@ -6,7 +6,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Guard.Client;

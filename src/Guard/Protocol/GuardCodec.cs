@@ -3,7 +3,7 @@ using System.Text;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Guard.Protocol;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Guard.Protocol;

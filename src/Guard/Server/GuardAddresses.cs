@@ -1,6 +1,6 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 
 namespace Patroni.Raft.Guard.Server;
 

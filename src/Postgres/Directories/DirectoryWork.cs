@@ -1,7 +1,7 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Markers;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Directories;

@@ -1,6 +1,6 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
 
 namespace Patroni.Raft.Postgres.Directories;
 

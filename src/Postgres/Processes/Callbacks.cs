@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 
 namespace Patroni.Raft.Postgres.Processes;
 

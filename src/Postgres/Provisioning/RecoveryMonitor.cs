@@ -1,7 +1,7 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -1,5 +1,5 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.DataSafety;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

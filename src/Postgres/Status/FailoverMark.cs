@@ -1,6 +1,7 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -27,7 +28,7 @@ internal static class FailoverMark
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             // After the login, which has found out which of two passwords is valid.
             PassFile.Write(passFile, [new(local, settings.Superuser)]);
-            List<KeyValuePair<string, string>> conninfo = Conninfo.ToolPairs(local, settings.Superuser, duty.Feed!.Database, passFile, FeedSlots.CopyingMajor);
+            List<KeyValuePair<string, string>> conninfo = Conninfo.ToolPairs(local, settings.Superuser, duty.Feed!.Database, passFile, FeedCopies.CopyingMajor);
             conninfo.Add(new("replication", "database"));
             // It waits for the slot, and has it before the consumer is back.
             Task<ToolResult> change = Tool.RunAsync(new()

@@ -1,8 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.StateMachine.Slots;
-using Patroni.Raft.StateMachine.Stalls;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -150,7 +149,7 @@ public abstract record StatusResult
     /// <summary>No answer within the limit: hung, stopped or overloaded.</summary>
     public sealed record Unresponsive(TimeSpan After) : StatusResult
     {
-        /// <inheritdoc cref="StateMachine.Decisions.ServerUnresponsive.LockedBy"/>
+        /// <inheritdoc cref="StateMachine.Observations.ServerUnresponsive.LockedBy"/>
         public int? LockedBy { get; init; }
     }
 }

@@ -1,4 +1,5 @@
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;
 

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Linux;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
 using Xunit;
 using Xunit.Abstractions;
 

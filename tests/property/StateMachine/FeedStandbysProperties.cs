@@ -1,7 +1,8 @@
 using System.Collections.Immutable;
 using FsCheck.Xunit;
-using Patroni.Raft.StateMachine.Apply;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -27,7 +28,7 @@ public sealed class FeedStandbysProperties
         var (end, consumed, nowMs) = (10_000_000ul, 0ul, 1L);
         var at = Names.ToDictionary(static name => name, _ => (ulong)random.Next(1, 10_000_000));
         var connected = Names.ToDictionary(static name => name, _ => random.Next(2) == 0);
-        (SlotWatch watch, ImmutableSortedSet<string> awaited) = (SlotWatch.None, FeedStandbys.None);
+        (SlotWatch watch, ImmutableSortedSet<string> awaited) = (SlotWatch.None, SlotNames.None);
         ClusterState state = State();
 
         for (int turn = random.Next(1, 120); turn > 0; turn--)
@@ -59,7 +60,7 @@ public sealed class FeedStandbysProperties
             ImmutableArray<ReplicationSlot> slots = [.. Names.Select(
                 name => new ReplicationSlot(name, true, null, null, connected[name], new Lsn(at[name]), null, "reserved"))];
             watch = watch.Observe(slots, nowMs);
-            awaited = FeedStandbys.Of(View(state, slots, end, nowMs), watch, awaited);
+            awaited = FeedStandbys.Of(View(state, slots, end, nowMs).Observed, watch, awaited);
             consumed = Math.Max(consumed, awaited.Select(name => at[name]).Append(end).Min());
         }
     }
@@ -72,7 +73,7 @@ public sealed class FeedStandbysProperties
         var lease = new LeaderLease(Self, new(1, 1), 10_000, 1, default, true, false, new(10_000_000), [], []);
         return new()
         {
-            FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+            FeatureLevel = FeatureLevels.SupportedFeatureLevel,
             SystemIdentifier = 1,
             Config = new("""{"postgresql":{"parameters":{"wal_level":"logical"}},"slots":{"feed":{"type":"logical","database":"shop","plugin":"pgoutput"}}}""",
                 1),
@@ -83,10 +84,8 @@ public sealed class FeedStandbysProperties
     }
 
     private static NodeView View(ClusterState state, ImmutableArray<ReplicationSlot> slots, ulong end, long nowMs) =>
-        NodeViews.Of(state, Self, new PrimaryServer(new(1), new(end), new(1), new(900), []), nowMs: nowMs) with
-        {
-            MayBeWritable = true,
-            Report = new() { ServerVersion = 170002 },
-            Slots = slots,
-        };
+        NodeViews.Of(state, Self, new PrimaryServer(new(1), new(end), new(1), new(900), []), nowMs: nowMs)
+            .WithMayBeWritable(true)
+            .WithReport(new() { ServerVersion = 170002 })
+            .WithSlots(slots);
 }

@@ -1,6 +1,7 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -56,7 +57,7 @@ public sealed class AdoptionOrderTests
     public void Who_was_removed_is_not_waited_for()
     {
         TestCluster cluster = Reported(TestCluster.Report("a") with { Role = PostgresRole.Primary },
-            TestCluster.Report("b") with { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel });
+            TestCluster.Report("b") with { FeatureLevel = FeatureLevels.SupportedFeatureLevel });
         cluster.Accept(new RemovePeer(A));
         // One has not been heard of yet.
         cluster.Refuse(OutcomeCode.NotReady, new ClaimInitialization(B, 0, true, 3, 30_000));
@@ -100,18 +101,7 @@ public sealed class AdoptionOrderTests
     private static Decision Decide(TestCluster cluster, NodeName self, bool isStandby)
     {
         MemberReport report = cluster.State.Members[self].Report;
-        return NodeDecisions.Decide(new()
-        {
-            Self = self,
-            NowMs = 2_000,
-            UnixNowMs = 0,
-            State = cluster.State,
-            StateIsCurrent = true,
-            Data = new PresentData(report.Incarnation, report.SystemIdentifier, report.Timeline, isStandby, true, new(1_000)),
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            Traits = new(),
-            Report = report,
-        });
+        return NodeDecisions.Decide(NodeViews.Of(cluster.State, self, new ServerStopped(),
+            new PresentData(report.Incarnation, report.SystemIdentifier, report.Timeline, isStandby, true, new(1_000)), 2_000).WithReport(report));
     }
 }

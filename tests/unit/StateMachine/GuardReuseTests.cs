@@ -1,5 +1,5 @@
-using Patroni.Raft.StateMachine.Decisions;
-using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;

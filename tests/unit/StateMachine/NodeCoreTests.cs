@@ -1,7 +1,11 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Lease;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -14,22 +18,15 @@ public sealed class NodeCoreTests
     private static readonly NodeName A = new("a");
     private readonly TestCluster cluster = TestCluster.Led("a", "b", "c");
     private readonly HashSet<Command> underWay = [];
-    private readonly NodeCore core = new(A, 77, NodeState.Empty);
+    private readonly NodeCore core = new(A, 77, NodeMemory.Empty);
     private static PrimaryServer Writing => new(new(1), new(1_000), new(1), new(500), []);
 
-    private Observed Look(long now, ServerView? server = null, Func<NodeView, NodeView>? change = null)
+    private NodeObservation Look(long now, ServerView? server = null, Func<NodeView, NodeView>? change = null)
     {
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
-        NodeView world = cluster.View(A, server ?? Writing, data) with { NowMs = now, IsManaged = true, MayBeWritable = true };
-        return new()
-        {
-            World = change is null ? world : change(world),
-            Own = TestCluster.PeerOf("a"),
-            Clock = ExpiryTimers.Empty.Observe(cluster.State, now),
-            StartedMs = 0,
-            LookedMs = now,
-            UnderWay = underWay,
-        };
+        NodeView world = cluster.View(A, server ?? Writing, data).WithNowMs(now).WithIsManaged(true).WithMayBeWritable(true);
+        return (change is null ? world : change(world)).WithUnderWay(underWay)
+            .Seen(TestCluster.PeerOf("a"), ExpiryTimers.Empty.Observe(cluster.State, now), now);
     }
 
     private Proposal Renewal(NodeOutput output) => Assert.Single(output.Proposals, static proposal => proposal.Command is RenewLeader);
@@ -46,11 +43,11 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         NodeOutput output = core.Step(Look(5_100));
-        var told = Assert.IsType<TellLease>(output.First[0]);
+        var told = Assert.IsType<TellLease>(output.Safeguards[0]);
         long ttl = cluster.Lease.TtlMs;
         Assert.Equal(new HeldLease(cluster.Lease.Epoch, 5_000 + ttl - LeaseTimings.DriftMarginMs(ttl), false), told.Lease);
         Assert.False(told.IsRequired);
-        Assert.Equal(new SetArming(true), output.First[1]);
+        Assert.Equal(new SetArming(true), output.Safeguards[1]);
         Assert.Equal("leader.report-checkpointed", output.Decision!.Rule);
     }
 
@@ -60,16 +57,43 @@ public sealed class NodeCoreTests
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Prove(5_000);
         core.Step(Look(5_100));
-        Assert.True(core.State.Lease.Held!.Unbounded);
+        Assert.True(core.State.Lease.Keeper.Held!.Unbounded);
         cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
 
         NodeOutput output = core.Step(Look(9_000));
         Assert.True(Renewal(output).NeedsHold);
-        Assert.False(Assert.Single(output.First.OfType<TellLease>(), static tell => tell.IsRequired).Lease!.Unbounded);
+        Assert.False(Assert.Single(output.Safeguards.OfType<TellLease>(), static tell => tell.IsRequired).Lease!.Unbounded);
 
         NodeOutput rest = core.Step(new Unheld(output));
         Assert.DoesNotContain(rest.Proposals, static proposal => proposal.Command is RenewLeader);
-        Assert.True(core.State.Lease.Held!.Unbounded);
+        Assert.True(core.State.Lease.Keeper.Held!.Unbounded);
+    }
+
+    [Fact]
+    public void Effects_are_ordered_as_addresses_then_safeguards_then_proposals_then_the_decision()
+    {
+        Prove(5_000);
+
+        NodeOutput output = core.Step(Look(9_000, null, static view => view.WithShutdownRequested(true)));
+
+        Type[] order = [typeof(KeepAddresses), typeof(TellLease), typeof(SetArming), typeof(Proposal), typeof(RunAction), typeof(TendWatchdog)];
+        Type[] found = [.. output.Effects.Select(static effect => effect.GetType()).Where(order.Contains)];
+        Assert.Equal(order, found.Distinct());
+        Assert.Equal(found.OrderBy(type => Array.IndexOf(order, type)), found);
+    }
+
+    [Fact]
+    public void Unacknowledged_lease_leaves_the_later_effects_and_repeats_no_earlier_one()
+    {
+        cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
+        Prove(5_000);
+        core.Step(Look(5_100));
+        cluster.Accept(new PatchConfig("""{"pause":null}""", 0));
+
+        NodeOutput rest = core.Step(new Unheld(core.Step(Look(9_000))));
+
+        Assert.DoesNotContain(rest.Effects, static effect => effect is Safeguard or KeepAddresses or MarkDirectory);
+        Assert.Contains(new TendWatchdog(), rest.Effects);
     }
 
     /// <summary>Scripts and alerts take "initdb failed" and "crashed" at their word.</summary>
@@ -84,8 +108,8 @@ public sealed class NodeCoreTests
         DataView data = kind == ActionKind.Initialize
             ? new UnfinishedData(UnfinishedWork.Initialization)
             : new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1_000));
-        core.Step(new Ended(new(kind, succeeded, "", 4_900, NodeDecisions.ContextOf(led))));
-        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), view => view with { State = led, Data = data, IsOutdated = succeeded }));
+        core.Step(new Ended(new(kind, succeeded, "", 4_900, ActionContexts.ContextOf(led))));
+        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), view => view.WithState(led).WithData(data).WithIsOutdated(succeeded)));
         Assert.Equal(reported, output.View!.Report.State);
     }
 
@@ -95,12 +119,12 @@ public sealed class NodeCoreTests
     {
         ClusterState led = TestCluster.Led("b", "a", "c").State;
         var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), true, true, new(1_000));
-        NodeOutput Turn(long now) => core.Step(Look(now, new ServerStopped(), view => view with { State = led, Data = data }));
+        NodeOutput Turn(long now) => core.Step(Look(now, new ServerStopped(), view => view.WithState(led).WithData(data)));
         static bool Starts(NodeOutput output) => output.Effects.OfType<RunAction>().Any(static run => run.Action is StartStandbyAction);
         TakeConfiguration? Read(long file) => core.Step(new ConfigRead(led, file, new ServerStopped(), data, 5_000)).Configuration;
         Assert.NotNull(Read(0));
         Assert.True(Starts(Turn(5_000)));
-        core.Step(new Ended(new(ActionKind.StartStandby, false, "it does not", 5_100, NodeDecisions.ContextOf(led))));
+        core.Step(new Ended(new(ActionKind.StartStandby, false, "it does not", 5_100, ActionContexts.ContextOf(led))));
         Assert.False(Starts(Turn(5_200)));
         // The same configuration once more is no other.
         core.Step(new ConfigStale());
@@ -117,7 +141,7 @@ public sealed class NodeCoreTests
         Prove(5_000);
         core.Step(Look(5_100));
         ConfigurationStep? Read(long now, bool isBusy = false) =>
-            core.Step(new ConfigRead(cluster.State, 0, Writing, Look(now).World.Data, now) { IsBusy = isBusy }).Configuration?.Step;
+            core.Step(new ConfigRead(cluster.State, 0, Writing, Look(now).Data, now) { IsBusy = isBusy }).Configuration?.Step;
         Assert.Null(Read(5_200, isBusy: true));
         Assert.Equal(ConfigurationStep.Files, Read(5_200));
         Assert.Null(Read(5_300));
@@ -147,7 +171,7 @@ public sealed class NodeCoreTests
         IEnumerable<Command> Stands(long now, ulong replayed)
         {
             var server = new StandbyServer(new(1), new(1_000), new(replayed), null, false, []);
-            NodeOutput output = core.Step(Look(now, server, view => view with { State = vacant, Data = data }));
+            NodeOutput output = core.Step(Look(now, server, view => view.WithState(vacant).WithData(data)));
             return output.Proposals.Select(static proposal => proposal.Command).OfType<StandForElection>();
         }
 
@@ -160,7 +184,7 @@ public sealed class NodeCoreTests
     {
         MemberReport moved = TestCluster.Report("a") with { Host = "elsewhere", Port = 5433 };
         MemberReport Told(bool listensAsBefore) =>
-            core.Step(Look(5_000, null, view => view with { Report = moved, ListensAsBefore = listensAsBefore })).View!.Report;
+            core.Step(Look(5_000, null, view => view.WithReport(moved).WithListensAsBefore(listensAsBefore))).View!.Report;
         Assert.Equal(("a", 5432), (Told(true).Host, Told(true).Port));
         Assert.Equal(("elsewhere", 5433), (Told(false).Host, Told(false).Port));
     }
@@ -188,12 +212,12 @@ public sealed class NodeCoreTests
         cluster.Accept(new ScheduleRestart(A, 5_000, "at 5", RestartConditions.None, null, 1));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Prove(5_000);
-        NodeOutput paused = core.Step(Look(5_100, null, static world => world with { UnixNowMs = 60_000 }));
+        NodeOutput paused = core.Step(Look(5_100, null, static world => world.WithUnixNowMs(60_000)));
         Assert.True(paused.WakeAtMs - 5_100 > soon, $"{paused.WakeAtMs}");
 
         // The log that an agent finds at its start may say that it leads; without a quorum it renews nothing.
-        var restarted = new NodeCore(A, 78, NodeState.Empty);
-        NodeOutput alone = restarted.Step(Look(60_000, new ServerStopped(), static world => world with { StateIsCurrent = false }));
+        var restarted = new NodeCore(A, 78, NodeMemory.Empty);
+        NodeOutput alone = restarted.Step(Look(60_000, new ServerStopped(), static world => world.WithStateIsCurrent(false)));
         Assert.True(alone.WakeAtMs - 60_000 > soon, $"{alone.WakeAtMs}");
     }
 
@@ -216,16 +240,14 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         core.Step(Look(5_050));
-        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world with
-        {
-            Data = (PresentData)world.Data with { ShutDownCleanly = true },
-            ShutdownRequested = true,
-        }));
-        ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(stopped.Effects)).Command;
+        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world
+            .WithData((PresentData)world.Data with { ShutDownCleanly = true })
+            .WithShutdownRequested(true)));
+        ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(stopped.Decided)).Command;
         Assert.DoesNotContain(stopped.Proposals, static proposal => proposal.Command is ReleaseLeader);
 
         NodeOutput proven = core.Step(new ProvenStopped(release));
-        Assert.Null(Assert.IsType<TellLease>(Assert.Single(proven.First)).Lease);
+        Assert.Null(Assert.IsType<TellLease>(Assert.Single(proven.Safeguards)).Lease);
         Assert.Equal(release, Assert.Single(proven.Proposals).Command);
         // There is no way back under this epoch.
         Assert.Null(core.Step(Look(5_200)).View!.Lease);
@@ -234,23 +256,23 @@ public sealed class NodeCoreTests
     [Fact]
     public void What_may_make_the_instance_writable_is_armed_before_it_begins()
     {
-        Assert.Equal(new SetArming(true), Assert.Single(core.Step(new Begins(new PromoteAction(cluster.Lease.Epoch))).First));
-        Assert.Empty(core.Step(new Begins(new StopAction(false))).First);
+        Assert.Equal(new SetArming(true), Assert.Single(core.Step(new Begins(new PromoteAction(cluster.Lease.Epoch))).Safeguards));
+        Assert.Empty(core.Step(new Begins(new StopAction(false))).Safeguards);
     }
 
     [Fact]
     public void Nothing_that_may_write_begins_without_the_watchdog_that_is_required()
     {
         var promotion = new PromoteAction(cluster.Lease.Epoch);
-        Assert.True(NodeDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
-        Assert.False(NodeDecisions.NeedsWatchdog(new StopAction(false), cluster.State.Settings));
+        Assert.True(FencingDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
+        Assert.False(FencingDecisions.NeedsWatchdog(new StopAction(false), cluster.State.Settings));
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
-        Assert.False(NodeDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
+        Assert.False(FencingDecisions.NeedsWatchdog(promotion, cluster.State.Settings));
 
         NodeOutput vetoed = core.Step(new Begins(promotion) { Unprotected = "/dev/watchdog cannot be written to" });
         Assert.True(vetoed.IsVetoed);
-        Assert.Empty(vetoed.First);
-        Assert.False(core.State.PromotionOrdered);
+        Assert.Empty(vetoed.Safeguards);
+        Assert.False(core.State.Actions.PromotionOrdered);
         Assert.False(core.Step(new Begins(promotion)).IsVetoed);
     }
 
@@ -258,9 +280,9 @@ public sealed class NodeCoreTests
     public void A_look_from_before_the_last_action_ended_neither_disarms_nor_begins_anything()
     {
         Prove(4_900);
-        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), static world => world with { IsOutdated = true }));
-        Assert.DoesNotContain(output.First, static first => first is SetArming);
-        Assert.Empty(output.Effects);
+        NodeOutput output = core.Step(Look(5_000, new ServerStopped(), static world => world.WithIsOutdated(true)));
+        Assert.DoesNotContain(output.Safeguards, static first => first is SetArming);
+        Assert.Empty(output.Decided);
         Assert.Equal("action.look-again", output.Decision!.Rule);
     }
 
@@ -269,9 +291,9 @@ public sealed class NodeCoreTests
     {
         Prove(5_000);
         HeldLease held = core.Step(Look(5_100)).View!.Lease!;
-        Assert.DoesNotContain(core.Step(Look(5_200)).First, static first => first is TellLease);
+        Assert.DoesNotContain(core.Step(Look(5_200)).Safeguards, static first => first is TellLease);
         core.Step(new Interrupted());
-        Assert.Equal(held, Assert.IsType<TellLease>(core.Step(Look(5_300)).First[0]).Lease);
+        Assert.Equal(held, Assert.IsType<TellLease>(core.Step(Look(5_300)).Safeguards[0]).Lease);
     }
 
     [Fact]

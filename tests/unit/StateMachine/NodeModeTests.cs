@@ -1,10 +1,12 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
@@ -23,13 +25,13 @@ public sealed class NodeModeTests
     {
         TestCluster cluster = TestCluster.LedWith(config, "a", "b", "c");
         foreach (string name in new[] { "a", "b", "c" }) cluster.Accept(new TouchMember(new(name), Report(name)));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ModesLevel));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ModesLevel));
         return cluster;
     }
 
     private static MemberReport Report(string name) => TestCluster.Report(name) with
     {
-        FeatureLevel = ClusterStateMachine.SupportedFeatureLevel,
+        FeatureLevel = FeatureLevels.SupportedFeatureLevel,
         Role = name == "a" ? PostgresRole.Primary : PostgresRole.Replica,
         ReplicationState = name == "a" ? "" : "streaming",
         ReceiveLsn = name == "a" ? default : new(1000),
@@ -218,7 +220,7 @@ public sealed class NodeModeTests
         Decision rest = NodeDecisions.Decide(stopped);
         Assert.Equal(("operator.fenced", 0), (rest.Rule, rest.Effects.Length));
         Assert.Contains("b was manually fenced by ann@desk: new disk", rest.Reason);
-        Decision asked = NodeDecisions.Decide(stopped with { Request = NodeRequest.Restart });
+        Decision asked = NodeDecisions.Decide(stopped.WithRequest(NodeRequest.Restart));
         Assert.Contains("patroni-raft unfence b", Assert.IsType<RefuseRequest>(Assert.Single(asked.Effects)).Reason);
         cluster.Accept(new EndNodeMode(B, NodeMode.Fence, 0, false));
         Assert.IsType<StartStandbyAction>(Assert.IsType<RunAction>(Assert.Single(NodeDecisions.Decide(TestCluster.Marked(cluster.View(B))).Effects)).Action);
@@ -247,12 +249,10 @@ public sealed class NodeModeTests
             cluster.View(A, new PrimaryServer(new(1), new(1000), new(1), new(500), []),
                 new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000))));
         Assert.Equal(new RunAction(new StopAction(true)), Assert.Single(NodeDecisions.Decide(view).Effects));
-        NodeView stopped = view with
-        {
-            Server = new ServerStopped(),
-            MayBeWritable = false,
-            Data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, true, new(1000))
-        };
+        NodeView stopped = view
+            .WithServer(new ServerStopped())
+            .WithMayBeWritable(false)
+            .WithData(new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, true, new(1000)));
         ReleaseLeader release = Assert.IsType<GiveAway>(Assert.Single(NodeDecisions.Decide(stopped).Effects)).Command;
         Assert.Equal((VacancyReason.Fenced, new Lsn(1000)), (release.Reason, release.ShutdownLsn));
         cluster.Accept(release);
@@ -272,6 +272,6 @@ public sealed class NodeModeTests
         cluster.Accept(new SetNodeMode(B, NodeMode.Fence, null));
         NodeView view = cluster.View(B, Streams with { Upstream = null });
         cluster.Accept(Assert.IsType<WithdrawFromElection>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command));
-        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(view with { State = cluster.State }).Effects));
+        Assert.Equal(new RunAction(new StopAction(false)), Assert.Single(NodeDecisions.Decide(view.WithState(cluster.State)).Effects));
     }
 }

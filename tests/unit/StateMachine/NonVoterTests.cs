@@ -1,7 +1,12 @@
+using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
-using Patroni.Raft.StateMachine.Events;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Failsafe;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -102,7 +107,7 @@ public sealed class NonVoterTests
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(0, cluster.Vacancy.LastFruitlessIndex);
-        Assert.NotEmpty(NodeDecisions.Decide(cluster.View(D) with { Traits = new() { FailoverPriority = 0 } }).Effects);
+        Assert.NotEmpty(NodeDecisions.Decide(cluster.View(D).WithTraits(new() { FailoverPriority = 0 })).Effects);
     }
 
     [Fact]
@@ -110,8 +115,8 @@ public sealed class NonVoterTests
     {
         TestCluster cluster = Cluster("""{"failsafe_mode": true}""");
         Assert.Equal(["a", "b", "c"], FailsafeRules.Topology(TestCluster.Holding(cluster.View(A)))!.Topology.Keys.Select(static name => name.Value));
-        Assert.Null(StallRules.TargetOf(cluster.View(D)));
-        Assert.Equal(["b", "c"], StallRules.Witnesses(cluster.State).Select(static member => member.Name.Value));
+        Assert.Null(StallRules.TargetOf(cluster.View(D).Observed));
+        Assert.Equal(["b", "c"], StallLimits.Witnesses(cluster.State).Select(static member => member.Name.Value));
     }
 
     [Theory]
@@ -124,7 +129,7 @@ public sealed class NonVoterTests
         TestCluster cluster = Cluster();
         MemberReport report = TestCluster.Report(name) with { ReplicationState = replication };
         cluster.Accept(new TouchMember(new(name), report));
-        NodeView view = cluster.View(new(name)) with { Report = report };
+        NodeView view = cluster.View(new(name)).WithReport(report);
         Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = view.NowMs - ageMs }) is not null);
     }
 
@@ -135,7 +140,7 @@ public sealed class NonVoterTests
     {
         TestCluster cluster = Cluster();
         cluster.Expire();
-        NodeView view = cluster.View(new(name)) with { Report = TestCluster.Report(name) with { Note = "news" } };
+        NodeView view = cluster.View(new(name)).WithReport(TestCluster.Report(name) with { Note = "news" });
         Assert.Equal(reports, RoutineProposals.Touch(view, RoutineMemory.Empty with { TouchedAtMs = view.NowMs - 1_000 }) is not null);
     }
 
@@ -155,7 +160,7 @@ public sealed class NonVoterTests
     public void Routine_entries_are_batched_and_others_are_urgent()
     {
         TestCluster cluster = Cluster();
-        bool IsUrgent(Command command) => cluster.Accept(command).IsAccepted && NonVoterRules.IsUrgent(command, cluster.Last);
+        bool IsUrgent(Command command) => cluster.Accept(command).IsAccepted && CommandUrgency.IsUrgent(command, cluster.Last);
         Assert.False(IsUrgent(new TouchMember(A, TestCluster.Report("a"))));
         Assert.False(IsUrgent(new TouchMember(D, TestCluster.Report("d") with { State = PostgresState.Crashed })));
         Assert.True(IsUrgent(new TouchMember(A, TestCluster.Report("a") with { State = PostgresState.Crashed })));

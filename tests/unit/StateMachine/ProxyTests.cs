@@ -1,7 +1,8 @@
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -16,7 +17,7 @@ public sealed class ProxyTests
 {
     private static readonly NodeName A = new("a");
 
-    private static NodeView View(TestCluster cluster, string proxy) => cluster.View(A, data: new NoData()) with { Traits = new() { ProxyUrl = proxy } };
+    private static NodeView View(TestCluster cluster, string proxy) => cluster.View(A, data: new NoData()).WithTraits(new() { ProxyUrl = proxy });
 
     [Fact]
     public void It_is_told_from_the_level_on_at_which_all_understand_it()
@@ -26,8 +27,8 @@ public sealed class ProxyTests
         Assert.DoesNotContain("proxy_url", System.Text.Encoding.UTF8.GetString(SnapshotCodec.Encode(cluster.State)));
 
         foreach (string name in new[] { "a", "b" })
-            cluster.Accept(new TouchMember(new(name), Report(name) with { FeatureLevel = ClusterStateMachine.ProxyToldLevel }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.ProxyToldLevel));
+            cluster.Accept(new TouchMember(new(name), Report(name) with { FeatureLevel = FeatureLevels.ProxyToldLevel }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ProxyToldLevel));
         Assert.Null(RoutineProposals.Proxy(View(cluster, "")));
         cluster.Accept(RoutineProposals.Proxy(View(cluster, "postgres://a:6432/postgres"))!);
         Assert.Null(RoutineProposals.Proxy(View(cluster, "postgres://a:6432/postgres")));

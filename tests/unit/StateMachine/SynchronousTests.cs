@@ -1,8 +1,11 @@
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Synchronous;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
@@ -21,8 +24,8 @@ public sealed class SynchronousTests
             cluster.Accept(
                 new TouchMember(new(name),
                     TestCluster.Report(name) with
-                    { FeatureLevel = ClusterStateMachine.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        cluster.Accept(new RaiseFeatureLevel(ClusterStateMachine.SynchronousLevel));
+                    { FeatureLevel = FeatureLevels.SupportedFeatureLevel, ReplicationState = "streaming", ReceiveLsn = new(1000) }));
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.SynchronousLevel));
         cluster.Accept(cluster.Sync(quorum, standbys));
         return cluster;
     }
@@ -115,8 +118,7 @@ public sealed class SynchronousTests
     private static NodeView Asked(TestCluster cluster) =>
         cluster.View(C, new StandbyServer(new(1), new(900), new(900), null, false, []),
             new PresentData(TestCluster.Data("c"), TestCluster.SystemIdentifier, new(1), true, false, new(900)))
-            with
-        { NowMs = 50_000, Report = cluster.State.Members[C].Report };
+                .WithNowMs(50_000).WithReport(cluster.State.Members[C].Report);
 
     private static StandForElection StandOf(NodeView view) =>
         Assert.IsType<StandForElection>(Assert.IsType<Propose>(Assert.Single(NodeDecisions.Decide(view).Effects)).Command);
@@ -126,11 +128,11 @@ public sealed class SynchronousTests
     {
         TestCluster cluster = With(1, "b", "c");
         cluster.Expire();
-        NodeView never = Asked(cluster) with { Traits = new() { FailoverPriority = 0 } },
-            unguarded = Asked(cluster) with { GuardMissingSinceMs = 0, GuardProblem = "no memory" };
+        NodeView never = Asked(cluster).WithTraits(new() { FailoverPriority = 0 }),
+            unguarded = Asked(cluster).WithGuardMissingSinceMs(0).WithGuardProblem("no memory");
         Assert.Equal((0, 0), (StandOf(never).FailoverPriority, StandOf(unguarded).FailoverPriority));
         cluster.Accept(StandOf(unguarded));
-        Assert.Equal("election.stood", NodeDecisions.Decide(unguarded with { State = cluster.State }).Rule);
+        Assert.Equal("election.stood", NodeDecisions.Decide(unguarded.WithState(cluster.State)).Rule);
         // With a guard it may lead, and says so.
         Assert.Equal("election.withdraw", NodeDecisions.Decide(Asked(cluster)).Rule);
         cluster.Accept(cluster.Stand("b", 1000));
@@ -138,7 +140,7 @@ public sealed class SynchronousTests
 
         TestCluster single = With(0, "b");
         single.Expire();
-        Assert.Equal("election.decline", NodeDecisions.Decide(Asked(single) with { Traits = new() { FailoverPriority = 0 } }).Rule);
+        Assert.Equal("election.decline", NodeDecisions.Decide(Asked(single).WithTraits(new() { FailoverPriority = 0 })).Rule);
     }
 
     [Fact]

@@ -3,7 +3,7 @@ using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Guard.Server;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
