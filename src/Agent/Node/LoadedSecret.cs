@@ -4,7 +4,10 @@ using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Agent.Node;
 
-/// <summary>A password that must be equal on all nodes, as fingerprints. A weak password can be guessed from them, so they are for administrators only.</summary>
+/// <summary>
+/// A password that must be equal on all nodes, as fingerprints. A weak password can be guessed from its fingerprint, so
+/// only administrators may read fingerprints.
+/// </summary>
 /// <param name="Name">raft, restapi, superuser, replication or rewind.</param>
 /// <param name="Fingerprint">Of the password; null if none is set.</param>
 /// <param name="SecondFingerprint">Of the second password; null if none is set.</param>

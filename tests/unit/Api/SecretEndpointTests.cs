@@ -17,7 +17,9 @@ public sealed class SecretEndpointTests
     {
         ApiOptions options = ApiFixture.Options with
         {
-            TrustsLoopback = false, HasClusterSecret = hasRaftPassword, Authentication = hasLogin ? new("admin", "hunter2") : null,
+            TrustsLoopback = false,
+            HasClusterSecret = hasRaftPassword,
+            Authentication = hasLogin ? new("admin", "hunter2") : null,
         };
         await using ApiFixture api = await ApiFixture.StartAsync(options: options);
         Assert.Equal(401, (await api.SendAsync("GET", Path)).Status);

@@ -137,7 +137,7 @@ public sealed class SecretFileTests : IDisposable
         string path = fixture.Write("ctl: {authentication: {username: admin, password_file: missing}}");
         (int code, _, string error) = await api.RunAsync($"-c {path} list");
         Assert.Equal((0, ""), (code, error));
-        (code, string output, error) = await api.RunAsync($"-c {path} reload  --force");
+        (code, string output, error) = await api.RunAsync($"-c {path} reload lab --force");
         Assert.Equal(1, code);
         Assert.Contains(At("missing"), output + error);
     }
