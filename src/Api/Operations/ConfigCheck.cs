@@ -1,8 +1,8 @@
 using Patroni.Raft.Api.Hosting;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Operations;
 
@@ -26,7 +26,7 @@ internal static class ConfigCheck
                 ?? UnsupportedSettings.RefusalDuringUpgrade(after, held, before.FeatureLevel)) is { } unsupported)
             return (after, Brief(unsupported));
 
-        if (after is not null && before is { FeatureLevel: < ClusterStateMachine.StandbyClusterLevel, Settings.IsStandbyCluster: false }
+        if (after is not null && before is { FeatureLevel: < FeatureLevels.StandbyClusterLevel, Settings.IsStandbyCluster: false }
             && DynamicConfiguration.ReadAccepted(after).IsStandbyCluster)
             return (after, "standby_cluster: some agents are too old for this setting. Upgrade every agent first. Nothing was changed.");
 
