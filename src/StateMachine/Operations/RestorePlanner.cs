@@ -1,4 +1,3 @@
-using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.StateMachine.Operations.OperationMove;
