@@ -72,8 +72,6 @@ internal sealed class Outages : IAsyncDisposable
         return (writer.LongestGap, acknowledged.Count, acknowledged.Count(row => !present.Contains(row)));
     }
 
-    public TimeSpan LongestGap => writer.LongestGap;
-
     public ValueTask DisposeAsync() => writer.DisposeAsync();
 
     /// <summary>Makes the table; returns how the node is reached that takes writes.</summary>

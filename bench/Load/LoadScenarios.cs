@@ -4,12 +4,11 @@ using System.Text.Json.Nodes;
 namespace Patroni.Raft.Bench.Load;
 
 /// <summary>One run of a row.</summary>
-/// <param name="Outage">The longest gap between two acknowledged writes, until writes have resumed.</param>
-/// <param name="LongestGap">The same until the end of the run. A rewind of the old primary can stall the disk that all nodes share.</param>
+/// <param name="Outage">The longest gap between two acknowledged writes.</param>
 /// <param name="Rejoin">From the fault until one node is the primary and all others stream from it.</param>
 /// <param name="Lost">Acknowledged rows that the final primary does not have.</param>
 /// <param name="Failure">Why the operation did not do what was requested; null after success.</param>
-internal sealed record LoadRun(TimeSpan Outage, TimeSpan LongestGap, TimeSpan Rejoin, int Lost, string? Failure);
+internal sealed record LoadRun(TimeSpan Outage, TimeSpan Rejoin, int Lost, string? Failure);
 
 /// <summary>The scenarios of <see cref="LoadTable"/> on one cluster. Each leaves the cluster ready for the next.</summary>
 internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
@@ -101,13 +100,12 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
             // The sessions of a killed postmaster commit for a moment longer.
             while (load is { HasExited: false } && failure is null && watch.Elapsed < Limit) await Task.Delay(10);
             await writer.MoreAsync(20);
-            var outage = writer.LongestGap;
             await repair(former, await Wait.ForAsync("a primary", () => PrimaryAsync(streaming: 0)));
             await WholeAsync();
             var rejoin = watch.Elapsed;
             await writer.MoreAsync(20);
-            var (longestGap, _, lost) = await writer.FinishAsync();
-            return new(outage, longestGap, rejoin, lost, failure);
+            var (outage, _, lost) = await writer.FinishAsync();
+            return new(outage, rejoin, lost, failure);
         }
         finally
         {

@@ -142,9 +142,8 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         Console.WriteLine($"{Report.Heading(workplace)}. Load is pgbench at scale {options.Scale} with 4 clients and 1 GB of shared buffers. "
             + $"A kill follows {options.WalMib} MiB of WAL, and a switchover a quarter of that. "
             + $"Host crashes use {Timing.PatroniUsual}, and the other rows {Timing.PatroniLowest}.\n");
-        Console.WriteLine("| Scenario | System | Outage, median | Outage, maximum | Succeeded | Lost rows | All standbys stream again, median | Maximum "
-            + "| Longest write gap until then |");
-        Console.WriteLine("|---|---|---|---|---|---|---|---|---|");
+        Console.WriteLine("| Scenario | System | Outage, median | Outage, maximum | Succeeded | Lost rows | All standbys stream again, median | Maximum |");
+        Console.WriteLine("|---|---|---|---|---|---|---|---|");
         foreach (var row in runs.GroupBy(static one => one.Row).OrderBy(static group => group.Key))
         {
             var title = Titles[(int)row.Key];
@@ -152,8 +151,7 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
             {
                 LoadRun[] good = [.. cell.OfType<LoadRun>().Where(static run => run.Failure is null)];
                 Console.WriteLine($"| {title} | {NameOf(cell.Key)} | {MedianAndMaximum(good.Select(static run => run.Outage))} "
-                    + $"| {good.Length} of {cell.Count()} | {cell.Sum(static run => run?.Lost)} | {MedianAndMaximum(good.Select(static run => run.Rejoin))} "
-                    + $"| {good.Select(static run => run.LongestGap).DefaultIfEmpty().Max().TotalSeconds:0.00} s |");
+                    + $"| {good.Length} of {cell.Count()} | {cell.Sum(static run => run?.Lost)} | {MedianAndMaximum(good.Select(static run => run.Rejoin))} |");
                 title = "";
             }
         }
