@@ -36,7 +36,7 @@ internal sealed class DemotionPlanner() : OperationPlanner<DemotionParameters>(O
 
     public override string Kind => DemotionParameters.Kind;
 
-    public override bool YieldsTo(string kind, Operation operation) => kind is DemotionParameters.Kind or PromotionParameters.Kind;
+    public override bool YieldsTo(string kind, Operation operation) => kind == Kind;
 
     protected override OperationPlan Plan(DemotionParameters parameters, PlanInput input)
     {

@@ -78,6 +78,9 @@ internal abstract class OperationPlanner
     /// <summary>Whether a new operation of that kind may replace the running one without its cancellation rule.</summary>
     public virtual bool YieldsTo(string kind, Operation operation) => false;
 
+    /// <summary>Whether this kind replaces any running operation, because it may have to end an outage.</summary>
+    public virtual bool IsUrgent => false;
+
     protected static OperationPlan Invalid(string reason) => new OperationPlan.Refused(OutcomeCode.Invalid, reason);
 
     protected static OperationPlan NotReady(string reason) => new OperationPlan.Refused(OutcomeCode.NotReady, reason);

@@ -29,7 +29,7 @@ public static class OperationRules
         Operation? running = state.Operation;
         if (running is not null && running.Kind == kind && plan is OperationPlan.Ready { Joins: true } joined)
             return (plan, new AdvanceOperation(running.Version, joined.First, joined.With));
-        if (running is not null && PlannerOf(running.Kind)?.YieldsTo(kind, running) != true)
+        if (running is not null && !planner.IsUrgent && PlannerOf(running.Kind)?.YieldsTo(kind, running) != true)
             return Refuse(OutcomeCode.RequestConflict, Why.OperationRuns.Of(running.Id, running.Kind).Sentence);
         if (plan is not OperationPlan.Ready ready) return (plan, null);
         var start = new StartOperation(kind, parameters, ready.First, running?.Version ?? 0, ready.With);

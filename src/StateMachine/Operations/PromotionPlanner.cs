@@ -24,9 +24,11 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
 
     public override string Kind => PromotionParameters.Kind;
 
+    public override bool IsUrgent => true;
+
     public static PatchConfig LeaveRemote(ClusterState state) => new("""{"standby_cluster":null}""", state.Config.Version);
 
-    public override bool YieldsTo(string kind, Operation operation) => kind is DemotionParameters.Kind or PromotionParameters.Kind;
+    public override bool YieldsTo(string kind, Operation operation) => kind == DemotionParameters.Kind;
 
     protected override OperationPlan Plan(PromotionParameters parameters, PlanInput input)
     {

@@ -185,6 +185,16 @@ public sealed class OperationTests
     }
 
     [Fact]
+    public void Promotion_of_the_cluster_replaces_any_operation()
+    {
+        TestCluster cluster = Cluster();
+        Start(cluster, "reinit", """{"member":"b"}""");
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
+        Start(cluster, "promote-cluster", """{"force":true}""");
+        Assert.Equal([OperationStatus.Cancelled, OperationStatus.Running], cluster.State.Operations!.Value.Select(static one => one.Status));
+    }
+
+    [Fact]
     public void Demotion_that_times_out_reverts_the_configuration()
     {
         TestCluster cluster = Cluster();
