@@ -598,7 +598,7 @@ public sealed class FeedSlotTests
         direct = direct.WithReport(direct.Report with { ServerVersion = version });
         NodeView cascaded = direct.WithNowMs(2).WithServer((StandbyServer)direct.Server with { Upstream = B });
         Assert.Equal("feed", Assert.Single(FeedSlots.Uncopied(cascaded.WithSlots([]))));
-        Assert.Equal(B, Assert.Single(FeedCascades.Relays(cascaded.Observed)));
+        Assert.Equal(B, Assert.Single(FeedCascades.Relays(cascaded.Observed, cascaded.Server)));
         FeedCopies copies = FeedCopies.None.Observe(direct.Observed);
         Assert.False(FeedSlots.AreUnready(direct.Observed, copies));
         Assert.True(FeedSlots.AreUnready(cascaded.Observed, copies.Observe(cascaded.Observed)));
