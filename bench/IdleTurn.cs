@@ -82,9 +82,9 @@ internal sealed record IdleTurn(double Microseconds, double Bytes)
         StateIsCurrent = true,
         Data = new PresentData(Data(Self), SystemIdentifier, new(1), false, false, new(1_000)),
         Server = new PrimaryServer(new(1), new(1_000), new(1), new(500), [])
-            {
-                Standbys = [.. Names[1..].Select(static name => new ConnectedStandby(name.Value, true, new(1_000), new(1_000), new(1_000)))],
-            },
+        {
+            Standbys = [.. Names[1..].Select(static name => new ConnectedStandby(name.Value, true, new(1_000), new(1_000), new(1_000)))],
+        },
         Traits = new(),
         Report = Report(Self),
         Raft = new()

@@ -68,9 +68,12 @@ public sealed record FeedCopies
         ImmutableArray<NodeName> relays = FeedCascades.Relays(world, standby);
         FeedCopies next = isSame && !(standby.IsStreaming && (IsInterrupted || !relays.SequenceEqual(Relays)))
             ? this
-            : new() { Life = (lease.Epoch, world.Postgres.PostmasterStartUnixUs, world.NowMs), Relays = relays, LackingSinceMs = isSame
+            : new()
+            {
+                Life = (lease.Epoch, world.Postgres.PostmasterStartUnixUs, world.NowMs), Relays = relays, LackingSinceMs = isSame
                 ? LackingSinceMs
-                : null };
+                : null
+            };
         if (next.IsInterrupted == standby.IsStreaming) next = next with { IsInterrupted = !standby.IsStreaming };
         bool lacks = feeds.Any(feed => IsThere(lease, feed) && !copies.Exists(copy => copy.Name == feed));
         if (lacks != next.LackingSinceMs is not null) next = next with { LackingSinceMs = lacks ? world.NowMs : null };

@@ -43,8 +43,11 @@ public static class ReplicaSources
     public static string? CircleOf(NodeView view) => WalSources.CircleOf(view.State, view.Self, view.Traits.ReplicateFrom);
 
     internal static CloneAction Clone(NodeView view, Led led, NodeName source) =>
-        new(source) { Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder,
-            BaseBackupOnly = view.Request.CloneFromLeader };
+        new(source)
+        {
+            Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder,
+            BaseBackupOnly = view.Request.CloneFromLeader
+        };
 
     /// <summary>
     /// A method with <c>keep_data</c> wants what is there, to copy only what differs: the data are not removed before. Null where they are.

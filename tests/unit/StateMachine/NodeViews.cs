@@ -56,8 +56,14 @@ internal static class NodeViews
         view with { Memory = view.Memory with { Actions = view.Memory.Actions with { Attempts = value } } };
 
     public static NodeView WithBadRecord(this NodeView view, string? value) =>
-        view with { Memory = view.Memory with { Replication =
-            view.Memory.Replication with { Replay = view.Memory.Replication.Replay with { Reason = value } } } };
+        view with
+        {
+            Memory = view.Memory with
+            {
+                Replication =
+            view.Memory.Replication with { Replay = view.Memory.Replication.Replay with { Reason = value } }
+            }
+        };
 
     public static NodeView WithBootstrapConfigJson(this NodeView view, string value) =>
         view with { Observed = view.Observed with { Bootstrap = view.Observed.Bootstrap with { ConfigJson = value } } };
@@ -72,8 +78,11 @@ internal static class NodeViews
         view with { Memory = view.Memory with { Clients = value } };
 
     public static NodeView WithCloneFromLeader(this NodeView view, bool value) =>
-        view with { Request = view.Request with { CloneFromLeader = value },
-            Observed = view.Observed with { Request = view.Observed.Request with { CloneFromLeader = value } } };
+        view with
+        {
+            Request = view.Request with { CloneFromLeader = value },
+            Observed = view.Observed with { Request = view.Observed.Request with { CloneFromLeader = value } }
+        };
 
     public static NodeView WithConsumed(this NodeView view, ImmutableArray<SlotPosition> value) =>
         view with { Memory = view.Memory with { Slots = view.Memory.Slots with { Consumed = value } } };
@@ -127,8 +136,11 @@ internal static class NodeViews
         view with { Observed = view.Observed with { Slots = view.Observed.Slots with { Horizons = value } } };
 
     public static NodeView WithIsCloneAsked(this NodeView view, bool value) =>
-        view with { Request = view.Request with { IsCloneAsked = value },
-            Observed = view.Observed with { Request = view.Observed.Request with { IsCloneAsked = value } } };
+        view with
+        {
+            Request = view.Request with { IsCloneAsked = value },
+            Observed = view.Observed with { Request = view.Observed.Request with { IsCloneAsked = value } }
+        };
 
     public static NodeView WithIsDetached(this NodeView view, bool value) =>
         view with { Memory = view.Memory with { Replication = view.Memory.Replication with { Upstream = value ? new(null, false) : null } } };
@@ -197,8 +209,14 @@ internal static class NodeViews
         view with { Memory = view.Memory with { Lease = view.Memory.Lease with { Keeper = view.Memory.Lease.Keeper with { RenewedEpoch = value } } } };
 
     public static NodeView WithReplayedAtMs(this NodeView view, long value) =>
-        view with { Memory = view.Memory with { Replication =
-            view.Memory.Replication with { Replayed = view.Memory.Replication.Replayed with { AtMs = value } } } };
+        view with
+        {
+            Memory = view.Memory with
+            {
+                Replication =
+            view.Memory.Replication with { Replayed = view.Memory.Replication.Replayed with { AtMs = value } }
+            }
+        };
 
     public static NodeView WithReport(this NodeView view, MemberReport value) =>
         view with { Report = value, Observed = view.Observed with { Report = value } };
@@ -210,12 +228,18 @@ internal static class NodeViews
         view with { Request = view.Request with { Kind = value }, Observed = view.Observed with { Request = view.Observed.Request with { Kind = value } } };
 
     public static NodeView WithRequestTimeoutMs(this NodeView view, long? value) =>
-        view with { Request = view.Request with { TimeoutMs = value },
-            Observed = view.Observed with { Request = view.Observed.Request with { TimeoutMs = value } } };
+        view with
+        {
+            Request = view.Request with { TimeoutMs = value },
+            Observed = view.Observed with { Request = view.Observed.Request with { TimeoutMs = value } }
+        };
 
     public static NodeView WithRestored(this NodeView view, RestoredData? value) =>
-        view with { Request = view.Request with { Restored = value },
-            Observed = view.Observed with { Request = view.Observed.Request with { Restored = value } } };
+        view with
+        {
+            Request = view.Request with { Restored = value },
+            Observed = view.Observed with { Request = view.Observed.Request with { Restored = value } }
+        };
 
     public static NodeView WithRunningAction(this NodeView view, ActionKind? value) =>
         view with { Observed = view.Observed with { Action = view.Observed.Action with { Running = value } } };
@@ -281,8 +305,14 @@ internal static class NodeViews
         view with { Observed = view.Observed with { Raft = view.Observed.Raft with { Timers = view.Observed.Raft.Timers with { VacancyAtMs = value } } } };
 
     public static NodeView WithWalArrivedAtMs(this NodeView view, long value) =>
-        view with { Memory = view.Memory with { Replication =
-            view.Memory.Replication with { WalArrived = view.Memory.Replication.WalArrived with { AtMs = value } } } };
+        view with
+        {
+            Memory = view.Memory with
+            {
+                Replication =
+            view.Memory.Replication with { WalArrived = view.Memory.Replication.WalArrived with { AtMs = value } }
+            }
+        };
 
     public static NodeView WithWatchdogProblem(this NodeView view, string? value) =>
         view with { Observed = view.Observed with { Fencing = view.Observed.Fencing with { WatchdogProblem = value } } };
