@@ -206,6 +206,8 @@ internal static unsafe partial class Libc
     /// <summary>Ignores a signal; what is started gets the default again.</summary>
     internal static void Ignore(int signal) => _ = SignalCore(signal, 1);
 
+    internal static void RestoreDefault(int signal) => _ = SignalCore(signal, 0);
+
     /// <summary>Waits for any child to end and reaps it; its number, or 0 when there is none left to wait for.</summary>
     internal static int ReapAny(out ProcessExit exit)
     {

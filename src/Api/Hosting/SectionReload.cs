@@ -33,8 +33,8 @@ internal sealed class SectionReload(ApiContext api, Func<ApiOptions> section, Ac
             access.Use(used);
             guard.Use(Headers(used, api.Node));
             api.Use(used);
-            return tlsMoved ? "restapi.certfile: changing between HTTP and HTTPS needs a restart of the agent; the rest of the section was reloaded."
-                : listenMoved ? $"restapi.listen: listening on {next.Host}:{next.Port} needs a restart of the agent; the rest of the section was reloaded."
+            return tlsMoved ? "restapi.certfile: changing between HTTP and HTTPS needs a restart of the agent; the other settings were reloaded."
+                : listenMoved ? $"restapi.listen: listening on {next.Host}:{next.Port} needs a restart of the agent; the other settings were reloaded."
                 : null;
         }
     }

@@ -61,7 +61,7 @@ internal sealed partial class NodeLogging : ILoggerProvider
     [LoggerMessage(Level = LogLevel.Information, Message = "The configuration was reloaded")]
     public static partial void Reloaded(ILogger logger);
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "The configuration was not reloaded: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "The reload failed: {Reason}")]
     public static partial void NotReloaded(ILogger logger, string reason);
 
     [LoggerMessage(Level = LogLevel.Critical,

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Cli.Node;
 
@@ -14,6 +15,7 @@ public sealed class NodeSignals : IDisposable
     /// <summary>Registers the handlers.</summary>
     public NodeSignals()
     {
+        InheritedSignals.AcceptHangUp();
         registrations =
         [
             PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnStop),

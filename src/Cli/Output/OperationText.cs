@@ -10,7 +10,13 @@ internal static class OperationText
 {
     public static string Title(OperationInfo operation) => $"Operation {operation.Id} ({operation.Kind})";
 
-    public static string Step(OperationInfo operation) => operation.Member is { } member ? $"{operation.Step} {member}" : operation.Step;
+    public static string Step(OperationInfo operation) => (operation.Step, operation.Member) switch
+    {
+        (var step, null) => step,
+        ("switchover", var member) => $"switchover from {member}",
+        ("inspect" or "catch-up", _) => operation.Step,
+        var (step, member) => $"{step} {member}",
+    };
 
     public static string Progress(OperationInfo operation) =>
         operation.WaitingFor is { } reason ? $"{Step(operation)}: waiting for {reason}" : Step(operation);

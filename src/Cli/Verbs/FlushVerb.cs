@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -38,6 +39,11 @@ internal static class FlushVerb
             }
 
             var chosen = MemberSelection.Choose(view, words[..^1], parsed.GetValue(role) ?? "any", parsed.GetValue(force), "flush", terminal);
+            if (view.Document.Raft?.Operation is { Kind: RollingRestartParameters.Kind } rollout)
+            {
+                terminal.Error.WriteLine($"Warning: flush does not cancel the rolling restart. Run: patroni-raft operation cancel {rollout.Id}");
+            }
+
             MemberSelection.Confirm(chosen, parsed.GetValue(force), "flush", terminal);
             return await MemberSelection.ForEachAsync(chosen, member => FlushRestartAsync(cluster, view, member, terminal, stop), "flush scheduled restart",
                 terminal);

@@ -39,7 +39,7 @@ internal static class OperationDisplay
             if (OperationText.Step(now) != step)
             {
                 (step, wait, printed) = (OperationText.Step(now), "", Stopwatch.GetTimestamp());
-                print($"{DateTime.Now:HH:mm:ss} {step}");
+                print($"{DateTime.Now:HH:mm:ss} {(now.Step == "scheduled" ? OperationText.Progress(now) : step)}");
             }
             else if (live is null && now.WaitingFor is { } reason && reason != wait && Stopwatch.GetElapsedTime(printed) > WaitInterval)
             {

@@ -38,6 +38,14 @@ internal static class ReinitVerb
             {
                 foreach (var member in chosen)
                 {
+                    if (view.Document.Raft?.Operation is { Kind: not ReinitParameters.Kind } other)
+                    {
+                        OperationDisplay.Plan(new([$"Stop PostgreSQL on {member}, delete its data, and clone it again"],
+                            [$"operation {other.Id} ({other.Kind}) has not ended, so the agent of {member} takes the request directly, "
+                                + "and forgets it at its next restart"]), terminal);
+                        continue;
+                    }
+
                     var parameters = new ReinitParameters(member, parsed.GetValue(fromLeader), forced);
                     OperationDisplay.Plan(await new OperationClient(cluster).StartAsync(view, ReinitParameters.Kind, parameters,
                         OperationParameters.Default.ReinitParameters, isCheck: true, stop), terminal);

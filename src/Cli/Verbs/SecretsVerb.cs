@@ -41,8 +41,8 @@ internal static class SecretsVerb
     private static string WhyUnknown(ApiAnswer? answer) => answer switch
     {
         null => "does not answer. Start its agent, or remove the member, before you change a password.",
-        { Status: 401 or 403 } => $"refused the request ({answer.Body}). Use -c FILE with a raft.password that this member has loaded. "
-            + "Without raft.password, the command needs the credentials of the REST API.",
+        { Status: 401 or 403 } => $"refused the request (HTTP {answer.Status}), probably because it has not loaded the raft.password of this "
+            + "command's configuration file. Run the command on that member. Without raft.password, check the credentials of the REST API.",
         { Status: 404 } => "runs a version without second_password. Upgrade its agent first.",
         _ => $"sent an unexpected response (HTTP {answer.Status}). Check its agent log.",
     };

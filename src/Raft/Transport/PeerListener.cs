@@ -214,7 +214,11 @@ internal sealed partial class PeerListener : IAsyncDisposable
             if (!isKnown && !stopping.IsCancellationRequested && e is not OperationCanceledException and not EndOfStreamException
                 && handshakes.IsToBeTold(caller))
             {
-                LogHandshakeFailed(logger, caller.Address, tls?.Setting ?? "raft.password", ErrorText.Of(e));
+                // With a password, the certificates are derived from it, and the operator knows of none.
+                string setting = tls?.Setting ?? "raft.password";
+                bool isOtherPassword = setting == "raft.password" && ErrorText.TlsFailureOf(e) == ErrorText.TlsFailure.Untrusted;
+                LogHandshakeFailed(logger, caller.Address, setting,
+                    isOtherPassword ? "the other side has no Raft password in common with this node" : ErrorText.Of(e));
             }
         }
         finally

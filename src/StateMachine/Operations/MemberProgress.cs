@@ -39,7 +39,7 @@ internal static class MemberProgress
         string work = task switch
         {
             { Kind: TaskKind.Verify, Position.IsValid: true } => $"replay WAL up to {task.Position}",
-            { Kind: TaskKind.Verify } => "run with the current configuration",
+            { Kind: TaskKind.Verify } => "report that PostgreSQL runs and has read the current configuration",
             { Kind: TaskKind.CheckRemote } => "check the remote primary",
             { Reclones: true, State: TaskState.Pending } => "stop PostgreSQL and remove its data",
             { Reclones: true } => "finish its clone",

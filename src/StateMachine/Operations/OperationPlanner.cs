@@ -108,6 +108,17 @@ internal abstract class OperationPlanner<TParameters>(JsonTypeInfo<TParameters> 
 
     protected static long Milliseconds(double seconds) => (long)(seconds * 1000);
 
+    private string Required => string.Join(", ", json.Properties.Where(static property => property.IsRequired).Select(static property => property.Name));
+
+    private string WhyWrong(string name) => json.Properties.FirstOrDefault(property => property.Name == name)?.PropertyType switch
+    {
+        null => $"the parameter '{name}' is unknown",
+        var type when type == typeof(bool) => $"'{name}' must be true or false",
+        var type when type == typeof(string) => $"'{name}' must be text",
+        var type when type == typeof(DateTimeOffset?) => $"'{name}' must be a time with a UTC offset, such as 2039-09-24T12:00:00+02:00",
+        _ => $"'{name}' must be a number",
+    };
+
     private TParameters? Read(string parameters, out string problem)
     {
         problem = "parameters must be a JSON object";
@@ -117,7 +128,7 @@ internal abstract class OperationPlanner<TParameters>(JsonTypeInfo<TParameters> 
         }
         catch (JsonException error)
         {
-            string what = error.Path is ['$', '.', .. var name] ? $"the parameter '{name}' is unknown or has the wrong type" : "a required parameter is missing";
+            string what = error.Path is ['$', '.', .. var name] ? WhyWrong(name) : $"{Required} is required";
             problem = $"{what}; {Kind} takes: {string.Join(", ", json.Properties.Select(static property => property.Name))}";
             return null;
         }

@@ -116,7 +116,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         if (state.Sync.Contains(replica.Name, replica.Report.Incarnation) && order.Substitutes(replica.Name) > 0)
             return new Wait($"another standby to replace {replica.Name} in the synchronous set");
         return input.UnixNowMs - operation.ChangedUnixMs < Milliseconds(parameters.Drain)
-            ? new Wait($"load balancers to stop using {replica.Name}")
+            ? new Wait($"the end of the drain time, in which {replica.Name} fails its health checks")
             : new Advance(step with { Name = Restart, Tasks = [new(replica.Name, TaskKind.RestartReplica)] });
     }
 
@@ -169,7 +169,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         foreach (Member member in restarts)
         {
             yield return member.Name != order.Leader.Name ? $"Drain the replica {member.Name}, restart it, and wait until it has caught up"
-                : order.SwitchesOver ? $"Switch over from {member.Name} to a replica, and wait until {member.Name} has caught up"
+                : order.SwitchesOver ? $"Switch over from {member.Name} to a replica, restart {member.Name}, and wait until it has caught up"
                 : $"Restart the leader {member.Name} in place";
         }
     }
@@ -179,7 +179,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         if (restarts.Contains(order.Leader) && !order.SwitchesOver)
         {
             string cause = order.Lowered.IsEmpty ? "no replica can take over" : $"{string.Join(", ", order.Lowered)} must be lowered on the leader first";
-            yield return $"{order.Leader.Name} restarts without a switchover, because {cause}";
+            yield return $"{order.Leader.Name} restarts without a switchover, because {cause}. Writes fail or wait until it has restarted";
         }
         foreach (Member member in restarts.Distinct().Where(order.IsIrreplaceable))
             yield return $"commits have fewer synchronous standbys than synchronous_node_count while {member.Name} restarts";

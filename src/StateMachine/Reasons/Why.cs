@@ -286,7 +286,7 @@ internal static class Why
     public static readonly With<int, int> OperationsLater = new("operation.later",
         "Operations need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
     public static readonly With<long, string> OperationRuns = new("operation.running",
-        "Operation {0} ({1}) is running. Wait for it with 'patroni-raft operation wait {0}', or cancel it with 'patroni-raft operation cancel {0}'.");
+        "Operation {0} ({1}) is running or scheduled. See 'patroni-raft operation show {0}'. Wait for the operation, or cancel it with 'patroni-raft operation cancel {0}'.");
     public static readonly Plain NoOperation = new("operation.none", "No operation is running.");
     public static readonly With<long, long, long> OtherOperation = new("operation.other-version", "Operation {0} is at version {1}, not {2}.");
     public static readonly With<int> OperationTooLarge = new("operation.too-large", "The parameters of an operation may have at most {0} characters.");

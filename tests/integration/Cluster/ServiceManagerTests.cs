@@ -16,7 +16,8 @@ public sealed class ServiceManagerTests
         await using var cluster = new TestCluster(new() { DataNodes = 1 });
         TestNode node = cluster["node1"];
         using var manager = new NotifySocket(Path.Combine(cluster.Root, "notify"));
-        node.Prefix = ["env", $"NOTIFY_SOCKET={manager.Path}"];
+        // SIGHUP must reload even if the agent inherits it as ignored, as under nohup.
+        node.Prefix = ["env", "--ignore-signal=HUP", $"NOTIFY_SOCKET={manager.Path}"];
         await cluster.RunAsync(async () =>
         {
             node.Start();
