@@ -8,11 +8,11 @@ namespace Patroni.Raft.Simulation;
 
 /// <summary>
 /// The acts of <see cref="Plot.Operations"/> and <see cref="Plot.SiteOperations"/>. An operator runs one operation after the other. At
-/// the beginning of a step, the client, the Raft leader or the step's member is killed, or the operator cancels.
+/// the beginning of a step, the client, the Raft leader or the step's member is killed, or the operator cancels, possibly while the member hangs.
 /// </summary>
 internal sealed partial class Nemesis
 {
-    public static readonly string[] Victims = ["client", "raft-leader", "target", "cancel"];
+    public static readonly string[] Victims = ["client", "raft-leader", "target", "cancel", "hung-target"];
 
     private const int StepSeconds = 40;
 
@@ -128,7 +128,7 @@ internal sealed partial class Nemesis
             step = operation.StepIndex;
             if (!over && !isSpared && world.Rng.Chance(kind == RollingRestartParameters.Kind ? 0.15 : 0.5))
             {
-                hasClient &= Disturb(operation, entry) is not ("client" or "cancel");
+                hasClient &= Disturb(operation, entry) is not ("client" or "cancel" or "hung-target");
                 // A promotion with a token covers the members that run. A second loss can elect one that was down, as in any asynchronous failover.
                 isSpared = world.Remote is not null;
             }
@@ -144,15 +144,22 @@ internal sealed partial class Nemesis
         SimNode? node = victim switch
         {
             "raft-leader" => world.Log.Leader,
-            "target" => worked is { } name ? world.NodeOf(name) : AnyData(),
+            "target" or "hung-target" => worked is { } name ? world.NodeOf(name) : AnyData(),
             _ => entry,
         };
         if (node is not { AgentUp: true }) return "";
         Say($"in step {operation.Step.Name}, {victim}:");
         world.Operations.IsUndisturbed = false;
         world.Operations.Losses.Add($"{operation.Kind} {operation.Step.Name} {victim}");
+        int delay = world.Rng.Chance(0.5) ? 0 : world.Rng.Between(1, 300);
+        if (victim == "hung-target")
+        {
+            StopAgent(node);
+            // The operation may give the member a task before it is cancelled.
+            (victim, node, delay) = ("cancel", world.Nodes.Find(other => other != node)!, delay * 5);
+        }
         // The client's only part in the cluster is the agent that took its request.
-        world.After(world.Rng.Chance(0.5) ? 0 : world.Rng.Between(1, 300), () =>
+        world.After(delay, () =>
         {
             if (over) return;
             if (victim == "cancel" && node.State.Operation is { } running) node.Post(OperationRules.Cancel(running, node.State));

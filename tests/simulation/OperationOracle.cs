@@ -35,6 +35,14 @@ internal sealed class OperationOracle(World world)
             throw new InvariantViolation("op", $"{replica.Name} restarts while it is in the synchronous set");
     }
 
+    /// <summary>A member begins an action for a task.</summary>
+    public void Obeys(SimNode node)
+    {
+        ClusterState state = world.Log.State;
+        if (state is { Operation: null, Operations: [.., var last] } && node.WallClock - last.ChangedUnixMs > 3_000)
+            throw new InvariantViolation("op", $"{node.Name} acts for operation {last.Id}, which ended more than 3 s ago");
+    }
+
     public void Ended(Operation operation)
     {
         void Violated(string what) => throw new InvariantViolation("op", $"{operation.Kind} {operation.Status} ({operation.Reason}), but {what}");

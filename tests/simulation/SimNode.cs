@@ -422,6 +422,7 @@ internal sealed class SimNode : SimHost
         NodeOutput output = Core.Step(new Begins(action) { Unprotected = unprotected });
         bool begins = output.Effects is [.., LaunchAction];
         world.Trace.Add(world.Now, Name.Value, begins ? $"{action} begins" : $"{action} does not begin without the watchdog: {unprotected}");
+        if (Request == NodeRequest.None && LastDecision?.Rule.Id is "operator.restart" or "operator.reinitialize") world.Operations.Obeys(this);
         if (begins && LastDecision?.Rule == NodeRule.All["restart.scheduled"])
             world.Oracle.RestartsBySchedule(this, State.Members[Name].ScheduledRestart!);
         Carry(Broken.Begin(output));

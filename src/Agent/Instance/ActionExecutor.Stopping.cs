@@ -29,7 +29,8 @@ public sealed partial class ActionExecutor
     /// </summary>
     private async Task<ActionOutcome> StopForGoodAsync(ActionContext context, CancellationToken cancellation)
     {
-        ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, awaitsArchive: true);
+        ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, awaitsArchive: true,
+            isWithdrawn: static state => state.Following is null);
         if (stop.Failure is not null || instance.Controller.VerifyStopped() is not { } proof) return stop;
         progress("archiving the remaining WAL");
         ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof, static () => false, cancellation);
@@ -37,7 +38,7 @@ public sealed partial class ActionExecutor
     }
 
     private async Task<ActionOutcome> StopAsync(bool forHandover, ActionContext context, CancellationToken cancellation, bool mayHandOver = false,
-        TimeSpan? limit = null, bool isPrepared = false, bool awaitsArchive = false)
+        TimeSpan? limit = null, bool isPrepared = false, bool awaitsArchive = false, Func<ClusterState, bool>? isWithdrawn = null)
     {
         Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
         // A demotion fails without its last WAL in the archive, so a silent archive_command gets more time.
@@ -48,6 +49,8 @@ public sealed partial class ActionExecutor
         using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill, () => !hook.IsCompleted);
         using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
         if (forHandover && !isPrepared && context.Status is { InRecovery: false }) await CheckpointAsync(working.Token);
+        // The checkpoint can take minutes. Nothing has happened to PostgreSQL yet, and the next turn decides again.
+        if (isWithdrawn?.Invoke(CurrentState?.Invoke() ?? context.State) == true) return ActionOutcome.Ok;
         interrupts = true;
         progress("stopping PostgreSQL");
         if (postmaster is not null) await (hook = RunBeforeStopAsync(context, cancellation));

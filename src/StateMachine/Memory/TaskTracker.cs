@@ -23,6 +23,9 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     /// <summary>A member whose re-clone failed works as before, so the problem does not last until the next request.</summary>
     private const long ProblemMs = 600_000;
 
+    /// <summary>How often the task is confirmed, and the least time for which a confirmation is valid.</summary>
+    private const long ConfirmEveryMs = 1_000, ConfirmedForMs = 2_000;
+
     /// <summary>Whether the running operation still waits for the task.</summary>
     public bool IsOpen { get; private init; }
 
@@ -36,6 +39,15 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
 
     private (string Reason, long AtMs)? Failure { get; init; }
 
+    /// <summary>The status report that is to confirm the task: the index of the report before it, and when it was proposed.</summary>
+    private (long AfterIndex, long AtMs)? Confirming { get; init; }
+
+    /// <summary>
+    /// A time at which the task was still open. An agent that was hung applies old entries first, and must not stop PostgreSQL for
+    /// an operation that has ended since. It knows that its state is recent when it sees its own new report there.
+    /// </summary>
+    private long? ConfirmedMs { get; init; }
+
     /// <summary>When the member was last busy or had not applied the configuration.</summary>
     private long UnsettledMs { get; init; } = SinceMs;
 
@@ -45,6 +57,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         if (!world.StateIsCurrent || world.State.Operation?.Step.TaskOf(world.Self) is not { IsOpen: true } task)
             return known is { IsOpen: true } ? known with { IsOpen = false } : known;
         TaskTracker tracker = known?.Task.Index == task.Index ? known : new(task, world.NowMs);
+        if (tracker.Confirming is { } report && LastReport(world) > report.AfterIndex) tracker = tracker with { Confirming = null, ConfirmedMs = report.AtMs };
         return tracker with
         {
             Task = task,
@@ -67,7 +80,8 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
                 CloneFromLeader = asked.CloneFromLeader || Task.Kind == TaskKind.RecloneFromLeader,
             };
         }
-        return HasBegun || asked.Kind != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
+        bool isConfirmed = world.NowMs - ConfirmedMs <= Math.Max(ConfirmedForMs, world.State.Settings.RetryTimeoutMs);
+        return HasBegun || !isConfirmed || asked.Kind != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
             ? (asked, null)
             : (asked with { Kind = Request }, Task);
     }
@@ -84,6 +98,13 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
             ? (Fail($"reinitialize was not started: {decision.Reason}", view.NowMs), null)
             : (this, null);
     }
+
+    /// <summary>The tracker that waits for a new status report; null if none is needed, or an earlier one could be mistaken for it.</summary>
+    internal TaskTracker? Confirm(NodeObservation world) =>
+        HasBegun || Failure is not null || Request == NodeRequest.None || world.NowMs - ConfirmedMs < ConfirmEveryMs
+        || world.Raft.UnderWay.Any(static command => command is TouchMember or ReportTask)
+            ? null
+            : this with { Confirming = (LastReport(world), world.NowMs) };
 
     internal TaskTracker Before(NodeAction action) => IsOpen && action.Fulfils(Request) ? this with { HasBegun = true } : this;
 
@@ -123,6 +144,8 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         _ => NodeRequest.None,
     };
 
+    private static long LastReport(NodeObservation world) => world.State.Members.GetValueOrDefault(world.Self)?.LastTouchIndex ?? 0;
+
     private TaskTracker Fail(string reason, long nowMs) => this with { Failure = (reason, nowMs) };
 
     private bool HasOtherData(NodeObservation world) => Task.Reclones && world.Data is PresentData data && data.Incarnation != Task.Incarnation;
@@ -141,8 +164,8 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         }
         bool isComplete = Task.Kind == TaskKind.Verify ? view.Observed.Postgres.LookedMs - UnsettledMs >= SettleMs && HasReplayed(view) : HasRestarted;
         if (!runs || !isComplete) return (TaskState.Pending, "");
-        // PostgreSQL runs, but with its previous settings. A position is awaited regardless of the settings.
-        return view.Observed.Postgres.RejectedSettings is { } rejected && !Task.Position.IsValid ? (TaskState.Failed, rejected) : (TaskState.Done, "");
+        // PostgreSQL runs, but with its previous settings. Only a restart can show whether the cause of an earlier rejection still exists.
+        return view.Observed.Postgres.RejectedSettings is { } rejected && HasRestarted ? (TaskState.Failed, rejected) : (TaskState.Done, "");
     }
 
     private (TaskState State, string Reason) RecloneProgress(NodeView view, bool runs)
@@ -154,7 +177,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         return (TaskState.Failed, "reinitialize was not started, because the data was replaced after the request");
     }
 
-    /// <summary>A delayed standby only has to receive the WAL, and a standby without streaming replication gets it later from the archive.</summary>
-    private bool HasReplayed(NodeView view) => view.Server is not StandbyServer standby || view.Traits.NoStream
-        || (standby.AppliesLate ? view.Report.ReachedLsn : (Lsn)standby.ReplayLsn) >= Task.Position;
+    /// <summary>A delayed standby and a standby without streaming replication get the WAL later by design.</summary>
+    private bool HasReplayed(NodeView view) =>
+        view.Server is not StandbyServer { AppliesLate: false } standby || view.Traits.NoStream || (Lsn)standby.ReplayLsn >= Task.Position;
 }

@@ -132,6 +132,11 @@ public sealed partial class NodeCore
     {
         if (outbox.State.Task is not { IsOpen: true } known) return effects;
         (TaskTracker task, Effect? beside) = known.After(decision, view);
+        if (task.Confirm(seen) is { } confirming)
+        {
+            task = confirming;
+            outbox.Post(new TouchMember(view.Self, view.Report));
+        }
         outbox.State = outbox.State with { Task = task };
         if (!seen.Raft.UnderWay.Any(static command => command is ReportTask) && task.Report(view) is { } report)
             outbox.Post(report);

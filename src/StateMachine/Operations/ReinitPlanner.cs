@@ -33,7 +33,7 @@ internal sealed class ReinitPlanner() : OperationPlanner<ReinitParameters>(Opera
     {
         ClusterState state = input.State;
         var node = new NodeName(parameters.Member);
-        if (state.Members.GetValueOrDefault(node) is not { } member) return Invalid($"{node} is not a member of the cluster");
+        if (state.Members.GetValueOrDefault(node) is not { } member) return Invalid($"'{node}' is not a member of the cluster");
         if (state.Leader == node) return NotReady($"{node} is the leader, and only a replica can be re-cloned");
         if (state.Leadership is not Led) return NotReady("Cluster has no leader, can not reinitialize");
         if (member.Presence != MemberPresence.Alive) return NotReady($"the agent of {node} is not reporting");

@@ -57,6 +57,10 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             if (input.UnixNowMs < at.ToUnixTimeMilliseconds()) return new Wait($"the scheduled time {TimeText.Utc(at)}");
             if (input.UnixNowMs >= operation.DeadlineUnixMs) return new Fail($"the restart could not begin at the scheduled time {TimeText.Utc(at)}");
         }
+        // A failover has changed the role of the member, so its restart is planned again.
+        if (step is { Name: Restart, Tasks: [{ State: not TaskState.Done } restart] } && state.Leader is { } leader
+            && (restart.Kind == TaskKind.RestartLeader) != (restart.Node == leader))
+            step = step with { Node = null, Drains = false, Tasks = [] };
         if (MemberProgress.AwaitTasks(step with { Tasks = step.Tasks.RemoveAll(task => IsExcluded(state, task)) }, state) is { } tasks) return tasks;
         if (WhyNotNow(state) is { } obstacle)
             return new Wait(step.Name == Switchover ? $"the switchover from {step.Node} to finish" : $"the cluster to be ready ({obstacle})");
@@ -79,7 +83,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         string done = step.Done.IsEmpty ? "No member has finished its restart." : $"Restarted: {string.Join(", ", step.Done.Distinct())}.";
         string note = step.Name is Restart or Switchover && step.Tasks.All(static task => task.IsOpen)
             ? $"{done} If {step.Node} has already stopped PostgreSQL, its agent starts PostgreSQL again."
-            : done;
+            : step is { Name: Inspect or CatchUp, Node: { } latest } ? $"{done} {latest} has restarted, but its result is not confirmed." : done;
         bool requested = state.Handover?.RequestIndex == operation.StepIndex && state.Leader == step.Node;
         return new(note, requested ? new ClearHandover(operation.StepIndex, $"operation {operation.Id} ended") : null);
     }

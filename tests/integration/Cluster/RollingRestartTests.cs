@@ -69,6 +69,26 @@ public sealed class RollingRestartTests
         Assert.Empty(Postmasters(cluster).Intersect(before));
     });
 
+    [Fact]
+    public Task Cancelled_demotion_and_switchover_do_not_stop_the_primary_after_their_checkpoint() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
+    {
+        await AvailableAsync(cluster);
+        TestNode primary = await cluster.PrimaryAsync();
+        int postmaster = primary.PostmasterId();
+        int checkpointer = await primary.SqlAsync<int>("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
+        foreach ((string kind, string parameters) in new[] { ("rolling-restart", """{"drain": 0}"""), ("demote-cluster", """{"host": "127.0.0.1", "port": 1}""") })
+        {
+            ProcessControl.Signal(checkpointer, ProcessControl.SigStop);
+            Assert.Equal(202, (await PostAsync(cluster, parameters, kind)).Status);
+            await Wait.UntilAsync("the checkpoint before the stop", async () =>
+                await primary.SqlAsync<long>("SELECT count(*) FROM pg_stat_activity WHERE query = 'CHECKPOINT' AND state = 'active'") == 1);
+            Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Delete, primary.ApiUrl + "/operations")).Status);
+            ProcessControl.Signal(checkpointer, ProcessControl.SigCont);
+            await Wait.UntilAsync("the stop to end", async () => (string?)(await primary.GetAsync("/patroni")).Json!["raft"]!["rule"] == "leader.steady");
+            Assert.Equal(postmaster, primary.PostmasterId());
+        }
+    });
+
     private static int[] Postmasters(TestCluster cluster) => [.. cluster.DataNodes.Select(static node => node.PostmasterId())];
 
     private static Task AvailableAsync(TestCluster cluster) => Wait.UntilAsync("operations to be available on every node", async () =>
@@ -98,8 +118,8 @@ public sealed class RollingRestartTests
         return printed;
     }
 
-    private static Task<ApiAnswer> PostAsync(TestCluster cluster, string parameters) => Rest.SendAsync(HttpMethod.Post, cluster.Nodes[0].ApiUrl + "/operations",
-        new JsonObject { ["kind"] = "rolling-restart", ["parameters"] = JsonNode.Parse(parameters) });
+    private static Task<ApiAnswer> PostAsync(TestCluster cluster, string parameters, string kind = "rolling-restart") =>
+        Rest.SendAsync(HttpMethod.Post, cluster.Nodes[0].ApiUrl + "/operations", new JsonObject { ["kind"] = kind, ["parameters"] = JsonNode.Parse(parameters) });
 
     private static async Task StartAsync(TestCluster cluster, string parameters) => Assert.Equal(202, (await PostAsync(cluster, parameters)).Status);
 

@@ -118,6 +118,28 @@ public sealed class OperationTests
     }
 
     [Fact]
+    public void Failover_during_the_restart_of_the_leader_leads_to_a_new_order()
+    {
+        TestCluster cluster = Cluster(Lower);
+        cluster.Accept(new StartOperation(Rolling, Pending, new("restart", 300_000) { Node = A, Tasks = [new(A, TaskKind.RestartLeader)] }, 0, null));
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", 1000));
+        cluster.Close();
+        cluster.Renew(1000);
+        cluster.Promote(2, 1, 1000);
+        Assert.Equal("inspect", Assert.IsType<AdvanceOperation>(Due(cluster)).Step.Name);
+    }
+
+    [Fact]
+    public void Delayed_replica_that_has_not_reconnected_does_not_stop_the_rollout()
+    {
+        TestCluster cluster = Cluster(Raise);
+        Report(cluster, B, static report => report with { TagsJson = """{"nofailover":true}""", ReplicationState = "" });
+        Start(cluster, Rolling, Pending);
+        Assert.Equal("b c switchover:a", Run(cluster));
+    }
+
+    [Fact]
     public void Step_fails_at_its_deadline()
     {
         TestCluster cluster = Cluster(Raise);
