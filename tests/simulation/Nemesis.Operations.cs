@@ -161,7 +161,7 @@ internal sealed partial class Nemesis
         // The client's only part in the cluster is the agent that took its request.
         world.After(delay, () =>
         {
-            if (over) return;
+            if (over || world.Log.State.Operation?.Id != operation.Id) return;
             if (victim == "cancel" && node.State.Operation is { } running) node.Post(OperationRules.Cancel(running, node.State));
             else if (victim == "cancel") return;
             else if (world.Rng.Chance(0.5)) Crash(node);

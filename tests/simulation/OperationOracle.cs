@@ -22,7 +22,7 @@ internal sealed class OperationOracle(World world)
     {
         before = world.Nodes.Where(static node => node.HasPostgres).ToDictionary(node => node, node => (node.Pg.Life, node.Pg.Incarnation));
         // A rolling restart refuses to stop the only standby in strict mode.
-        IsUndisturbed = world.Oracle.IsWhole() && !(world.Options.IsStrict && before.Count == 2);
+        IsUndisturbed = world.Oracle.IsWhole() && !world.Nodes.Exists(static node => node.IsFrozen) && !(world.Options.IsStrict && before.Count == 2);
     }
 
     public void Runs(Operation operation)
