@@ -25,7 +25,8 @@ public static class OperationRules
         if (PlannerOf(kind) is not { } planner) return Refuse(OutcomeCode.Invalid, $"unknown kind of operation '{kind}'; use one of: {string.Join(", ", Kinds)}");
         if (state.FeatureLevel < Operation.Level) return Refuse(OutcomeCode.FeatureLevel, Why.OperationsLater.Of(state.FeatureLevel, Operation.Level).Sentence);
         OperationPlan plan = planner.Plan(parameters, input);
-        if (plan is OperationPlan.Refused { Code: OutcomeCode.Invalid }) return (plan, null);
+        // A wrong request, and a request for what is already in progress, are no conflict with the running operation.
+        if (plan is OperationPlan.Refused { Code: OutcomeCode.Invalid or OutcomeCode.IllegalTransition }) return (plan, null);
         Operation? running = state.Operation;
         if (running is not null && running.Kind == kind && plan is OperationPlan.Ready { Joins: true } joined)
             return (plan, new AdvanceOperation(running.Version, joined.First, joined.With));

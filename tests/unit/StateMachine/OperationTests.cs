@@ -205,6 +205,7 @@ public sealed class OperationTests
         TestCluster cluster = Cluster();
         Start(cluster, "reinit", """{"member":"b"}""");
         Assert.Equal(OutcomeCode.RequestConflict, Assert.IsType<OperationPlan.Refused>(Plan(cluster, Rolling, "{}").Plan).Code);
+        Assert.Equal(OutcomeCode.IllegalTransition, Assert.IsType<OperationPlan.Refused>(Plan(cluster, "reinit", """{"member":"b"}""").Plan).Code);
         Start(cluster, "reinit", """{"member":"c"}""");
         Assert.Equal(2, Assert.Single(cluster.State.Operations!.Value).Step.Tasks.Length);
     }
