@@ -107,6 +107,10 @@ internal sealed class RollingRestartTable(Workplace workplace, int rollouts, int
                 ($"10.0.0.{i + 1}:5432 check port 8008", $"{node.Postgres} check port {node.ApiPort}"), ($"10.0.0.{i + 1}:5432", node.Postgres),
             }),
         ], "haproxy", "-db", "-f");
+        // Until its first checks, HAProxy also sends writers to the replicas.
+        var log = Path.Combine(cluster.Directory, "haproxy.cfg.log");
+        await Wait.UntilAsync("HAProxy to exclude the replicas", () =>
+            File.Exists(log) && File.ReadLines(log).Count(static line => line.Contains("Server primary/", StringComparison.Ordinal)) >= 2);
         await File.WriteAllTextAsync(users, "\"patroni\" \"bench\"\n\"postgres\" \"bench\"\n");
         var root = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") ?? "/";
         await StartAsync("pgbouncer.ini",
