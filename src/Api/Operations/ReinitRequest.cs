@@ -24,8 +24,9 @@ internal static class ReinitRequest
     {
         NodeSnapshot node = api.View.Snapshot;
         bool followsLog = node is { State.FeatureLevel: >= Operation.Level, Raft.LeaderAddress.Length: > 0, Report.DiskTrouble: "", IsWitness: false };
-        // The agent refuses this case itself, and names what it is doing.
-        bool isBusy = !force && node.RunningAction is not (null or ActionKind.Follow);
+        // The agent refuses this case itself, and names what it is doing. Only the planner knows that a clone belongs to a reinit.
+        bool isBusy = !force && node.RunningAction is not (null or ActionKind.Follow)
+            && api.View.State.Operation?.Step.TaskOf(node.Self) is not { Reclones: true, IsOpen: true };
         if (followsLog && !isBusy)
         {
             string parameters = JsonSerializer.Serialize(new(node.Self.Value, fromLeader, force), OperationParameters.Default.ReinitParameters);

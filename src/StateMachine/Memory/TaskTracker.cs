@@ -131,9 +131,10 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason) : null;
     }
 
-    /// <summary>The problem of a re-clone that failed recently, or null.</summary>
+    /// <summary>The problem of a re-clone that failed recently, or null. A prompt refusal is in the response to the request.</summary>
     internal MemberProblem? Problem(NodeObservation world) =>
         Task.Reclones && Failure is { } failure && world.NowMs - failure.AtMs < ProblemMs && !world.Request.IsCloneAsked && !HasOtherData(world)
+        && (HasBegun || failure.AtMs - SinceMs > BlockedMs)
             ? new(ProblemCodes.ReinitFailed, $"{failure.Reason}; the old data was kept. Fix the cause and run reinit again")
             : null;
 

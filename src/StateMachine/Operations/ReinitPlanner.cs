@@ -37,6 +37,7 @@ internal sealed class ReinitPlanner() : OperationPlanner<ReinitParameters>(Opera
         if (state.Leader == node) return NotReady($"{node} is the leader, and only a replica can be re-cloned");
         if (state.Leadership is not Led) return NotReady("Cluster has no leader, can not reinitialize");
         if (member.Presence != MemberPresence.Alive) return NotReady($"the agent of {node} is not reporting");
+        if (member.Fence is not null) return NotReady($"{node} was manually fenced; first run: patroni-raft unfence {node}");
         ImmutableArray<MemberTask> others = state.Operation is { Kind: ReinitParameters.Kind } running ? running.Step.Tasks : [];
         if (!parameters.Force && (member.Report is { State: PostgresState.CreatingReplica, ActionProgress.Length: > 0 }
             || others.Any(task => task.Node == node && task.IsOpen)))

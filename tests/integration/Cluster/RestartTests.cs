@@ -45,6 +45,9 @@ public sealed class RestartTests(SharedCluster shared, ITestOutputHelper output)
             primary.Start();
             await Wait.UntilAsync("the new agent to lead", () => primary.IsPrimaryAsync());
             Assert.Equal(postmaster, primary.PostmasterId());
+            // The inherited lease passes the health check before the agent has heard from the Raft group.
+            await Wait.UntilAsync("the new agent to catch up",
+                async () => (string?)(await primary.GetAsync("/patroni")).Json?["raft"]?["rule"] == "leader.steady");
         }
         await cluster.WholeAsync();
         Assert.Equal(epoch, await cluster.EpochAsync());
