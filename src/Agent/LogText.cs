@@ -22,6 +22,8 @@ internal static class LogText
         ActionKind.RemoveData => "The clearing of the data directory",
         ActionKind.CopySlots => "The copy of the logical slots",
         ActionKind.RenewIncarnation => "The renewal of the data directory's incarnation",
+        ActionKind.Upgrade => "The run of pg_upgrade",
+        ActionKind.ChangeVersion => "The change of the major version",
         _ => $"The operation '{NameText.Words(action)}'",
     };
 

@@ -34,6 +34,8 @@ internal static unsafe partial class Libc
     private static partial long Rename(long number, long oldDirectory, string from, long newDirectory, string to, long flags);
     [LibraryImport("libc", EntryPoint = "rename", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     internal static partial int Rename(string from, string to);
+    [LibraryImport("libc", EntryPoint = "link", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    internal static partial int Link(string existing, string added);
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     private static partial int KillCore(int pid, int signal);
     [LibraryImport("libc", EntryPoint = "poll", SetLastError = true)]

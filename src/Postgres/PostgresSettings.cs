@@ -123,6 +123,8 @@ public sealed record PostgresSettings
     public string? PrePromote { get; init; }
     /// <summary><c>postgresql.before_stop</c>.</summary>
     public string? BeforeStop { get; init; }
+    /// <summary><c>postgresql.post_upgrade</c>.</summary>
+    public string? PostUpgrade { get; init; }
 
     /// <summary>Whether anything holds in one role only.</summary>
     public bool DependOnRole => AsPrimary != RoleSettings.None || AsReplica != RoleSettings.None;

@@ -17,7 +17,7 @@ public static class AgentSettings
     {
         var local = node.Postgresql ?? throw new InvalidOperationException("a witness has no PostgreSQL");
         var effective = EffectivePostgres.Merge(node.Scope, local, dynamic.Postgresql);
-        return new PostgresSettings
+        var settings = new PostgresSettings
         {
             Name = node.Name,
             Scope = node.Scope,
@@ -72,6 +72,22 @@ public static class AgentSettings
             Callbacks = effective.Callbacks,
             PrePromote = effective.PrePromote,
             BeforeStop = effective.BeforeStop,
+            PostUpgrade = NodeConfigurationReader.Text(effective.Document, "post_upgrade"),
+        };
+        return local.Upgrade.AwaitedHook is { } change ? WithoutArchive(settings, change.To) : settings;
+    }
+
+    /// <summary>Until the hook has prepared the archive for the version in effect, PostgreSQL keeps its WAL and restores none.</summary>
+    private static PostgresSettings WithoutArchive(PostgresSettings settings, int major)
+    {
+        string[] archiving = major >= 15 ? ["archive_command", "archive_library"] : ["archive_command"];
+        RoleSettings Without(RoleSettings role) => role == RoleSettings.None ? role : role with { Parameters = role.Parameters.RemoveRange(archiving) };
+        return settings with
+        {
+            Parameters = settings.Parameters.SetItems(archiving.Select(static name => KeyValuePair.Create(name, ""))),
+            RecoveryConf = settings.RecoveryConf.SetItem("restore_command", "").SetItem("archive_cleanup_command", ""),
+            AsPrimary = Without(settings.AsPrimary),
+            AsReplica = Without(settings.AsReplica),
         };
     }
 

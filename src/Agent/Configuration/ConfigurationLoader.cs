@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -81,7 +82,15 @@ public static class ConfigurationLoader
             return new(null, [.. shown.Select(p => SettingAdvice.For(schema, p))], notices);
         }
 
-        return new(NodeConfigurationReader.Read(local, request.Witness, source, request.BaseDirectory, [.. notices]), [], notices);
+        var node = NodeConfigurationReader.Read(local, request.Witness, source, request.BaseDirectory, [.. notices]);
+        try
+        {
+            return new(node with { Postgresql = node.Postgresql?.After(UpgradeRecord.Read(node.Raft.DataDirectory, node.Postgresql.DataDirectory)) }, [], notices);
+        }
+        catch (InvalidDataException error)
+        {
+            return new(null, [node.ProblemAt("postgresql.data_dir", error.Message, ConfigurationProblemKind.Conflict)], notices);
+        }
     }
 
     private static SettingMap? Merge(ConfigurationRequest request, List<ConfigurationProblem> problems, List<string> notices, out string source)

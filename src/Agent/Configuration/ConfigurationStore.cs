@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -55,8 +56,9 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
                 Namespace = old.Namespace,
                 Raft = old.Raft with { IsVoter = next.Raft.IsVoter, Password = passwords.Password, SecondPassword = passwords.SecondPassword },
                 RestApi = next.RestApi with { Listen = old.RestApi.Listen, IsHttps = old.RestApi.IsHttps },
-                Postgresql = next.Postgresql is { } p && old.Postgresql is { } was
-                    ? p with { DataDirectory = was.DataDirectory, ConfigDirectory = was.ConfigDirectory, ConfigBaseName = was.ConfigBaseName }
+                Postgresql = next.Postgresql?.AsConfigured is { } p && old.Postgresql?.AsConfigured is { } was
+                    ? (p with { DataDirectory = was.DataDirectory, ConfigDirectory = was.ConfigDirectory, ConfigBaseName = was.ConfigBaseName })
+                        .After(old.Postgresql.Upgrade)
                     : old.Postgresql,
                 Notices = [.. notices],
             };
@@ -64,6 +66,12 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             Reloaded?.Invoke(next);
             return new(next, [], notices);
         }
+    }
+
+    /// <summary>Puts the directories and the archive settings of a major upgrade into effect.</summary>
+    internal void Apply(UpgradeRecord record)
+    {
+        lock (reloading) current = current with { Postgresql = current.Postgresql!.After(record) };
     }
 
     private static SettingValue? NeedingRestart(SettingMap document, string path, bool takesPasswords)

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -88,4 +89,28 @@ public sealed record LocalPostgres
 
     /// <summary>The section as written.</summary>
     public required SettingMap Document { get; init; }
+
+    /// <summary>The record from which the directories above follow.</summary>
+    public UpgradeRecord Upgrade { get; private init; } = UpgradeRecord.None;
+
+    private LocalPostgres? Configured { get; init; }
+
+    /// <summary>The section with the directories that the configuration names.</summary>
+    internal LocalPostgres AsConfigured => Configured ?? this;
+
+    /// <summary>The section with the directories that major upgrades have put into effect.</summary>
+    internal LocalPostgres After(UpgradeRecord record)
+    {
+        LocalPostgres own = AsConfigured;
+        string data = record.Map(own.DataDirectory);
+        return ReferenceEquals(record, UpgradeRecord.None) ? own : own with
+        {
+            Configured = own,
+            Upgrade = record,
+            DataDirectory = data,
+            ConfigDirectory = record.Map(own.ConfigDirectory),
+            StateDirectory = own.StateDirectory == own.DataDirectory + ".agent" ? data + ".agent" : own.StateDirectory,
+            BinDirectory = own.BinDirectory is { } programs ? record.Map(programs) : record.Paths.GetValueOrDefault(UpgradeRecord.SearchPath),
+        };
+    }
 }

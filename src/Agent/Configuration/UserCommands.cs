@@ -81,6 +81,7 @@ public static class UserCommands
     private static IEnumerable<(string Path, string? Command)> Of(PostgresSettings settings) =>
     [
         ("postgresql.before_stop", settings.BeforeStop),
+        ("postgresql.post_upgrade", settings.PostUpgrade),
         ("postgresql.callbacks.on_start", settings.Callbacks.OnStart),
         ("postgresql.callbacks.on_stop", settings.Callbacks.OnStop),
         ("postgresql.callbacks.on_restart", settings.Callbacks.OnRestart),

@@ -103,6 +103,10 @@ public sealed partial class ActionExecutor(
     /// <summary>Says why nothing may be begun with the data directory, or null; asked right before every action but a stop.</summary>
     public Func<string?> WhyNotOurs { get; init; } = static () => null;
 
+    /// <summary>Runs a job of a major upgrade.</summary>
+    public Func<UpgradeOrder, ClusterState, CancellationToken, Task<ActionOutcome>> RunUpgradeJob { get; init; } =
+        static (_, _, _) => throw new InvalidOperationException("This executor runs no major upgrade.");
+
     /// <summary>Runs an action.</summary>
     public async Task<ActionOutcome> RunAsync(NodeAction action, ActionContext context, CancellationToken cancellation)
     {
@@ -139,7 +143,9 @@ public sealed partial class ActionExecutor(
         PromoteAction promote => PromoteAsync(promote, context, cancellation),
         FollowAction { EndsDelay: true } => EndDelayAsync(context, cancellation),
         FollowAction follow => RepointAsync(follow, context, cancellation),
-        StopAction { IsDemotion: true } => StopForGoodAsync(context, cancellation),
+        StopAction { IsDemotion: true } => StopForGoodAsync(false, static state => state.Following is null, context, cancellation),
+        StopAction { IsForUpgrade: true } stop => StopForGoodAsync(stop.IsPrepared, static state => !state.HoldsPrimary, context, cancellation),
+        UpgradeAction upgrade => RunUpgradeJob(upgrade.Order, context.State, cancellation),
         StopAction stop => StopAsync(stop.ForHandover, context, cancellation, mayHandOver: stop.ForHandover, isPrepared: stop.IsPrepared,
             isWithdrawn: now => stop.ForHandover && context.State is { Handover: not null, Operation: not null } && now.Handover is null),
         RestartAction restart => RestartAsync(restart, context, cancellation),

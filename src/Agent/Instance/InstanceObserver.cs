@@ -85,6 +85,8 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             try
             {
                 Observation seen = await recovery.CompleteAsync(await LookAsync(number, cancellation), cancellation);
+                if (seen.Data is not PresentData)
+                    seen = seen with { ProgramVersion = (await ServerBinaries.MajorVersionAsync(instance.Settings, cancellation)).Version ?? 0 };
                 directory.KeepMark();
                 publish(Marked(seen));
                 if (seen.Server is not (ServerStopped or ServerRemnants)) passFile.Look(cancellation);
@@ -132,10 +134,14 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         set => directory.IsActionRunning = value;
     }
 
+    /// <summary>Says whether pg_upgrade runs. Its private servers must not be adopted, and the data directory is disabled for a moment.</summary>
+    public Func<bool> IsConverting { get; set; } = static () => false;
+
     /// <summary>One look.</summary>
     public async Task<Observation> LookAsync(long actionNumber, CancellationToken cancellation)
     {
         long began = BootClock.NowMs;
+        if (IsConverting() && directory.Data is { } converted) return new(actionNumber, began, converted, new ServerStopped(), null, directory.Control, null);
         instance.Controller.TrimLog();
         Postmaster? known = instance.Controller.Current, postmaster = known ?? instance.Controller.Adopt();
         // An operator who starts PostgreSQL by hand may have replaced its files first.

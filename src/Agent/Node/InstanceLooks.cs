@@ -25,7 +25,8 @@ internal sealed class InstanceLooks(Voter voter, InstanceObserver observer)
 
     /// <summary>Looks until the agent ends.</summary>
     /// <param name="actionNumber">See <see cref="ActionSlot.Number"/>.</param>
-    public Task RunAsync(Func<long> actionNumber) => observer.RunAsync(actionNumber, Interval, Publish, voter.Ending);
+    /// <param name="ending">Ends the looks.</param>
+    public Task RunAsync(Func<long> actionNumber, CancellationToken ending) => observer.RunAsync(actionNumber, Interval, Publish, ending);
 
     private void Publish(Observation seen)
     {

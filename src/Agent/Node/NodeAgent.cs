@@ -31,8 +31,11 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <summary>How long the answer to a request for a clone waits for a refusal. Stopping PostgreSQL and removing its data can take much longer.</summary>
     private static readonly TimeSpan CloneAnswerLimit = TimeSpan.FromSeconds(4);
 
-    private readonly NodeParts parts;
-    private readonly NodeDriver driver;
+    private readonly GuardCommand guardCommand;
+    private readonly UpgradeManager upgrades;
+    private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile NodeParts parts;
+    private volatile NodeDriver driver;
 
     /// <summary>Prepares a node; PostgreSQL is not touched before <see cref="RunAsync"/>.</summary>
     /// <param name="configuration">The node's own configuration.</param>
@@ -45,8 +48,10 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, GuardCommand guardCommand, ILoggerFactory loggers, Func<LogBacklog> backlog)
         : base(new(configuration, cluster, raft, loggers, backlog), loggers.CreateLogger<NodeAgent>())
     {
-        parts = new(Voter, guardCommand, () => driver!.State.Lease.Keeper.Held);
-        driver = new(parts, Voter);
+        this.guardCommand = guardCommand;
+        upgrades = new(Voter, () => parts!.Instance);
+        parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
+        driver = new(parts, Voter, ended, null);
     }
 
     /// <inheritdoc/>
@@ -65,17 +70,12 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <summary>Runs until the agent ends; returns the exit code.</summary>
     public async Task<int> RunAsync()
     {
-        // Before the lease file is read and the guard is spoken to: both may be those of another agent's primary.
-        if ((parts.Guard.Prepare() ?? parts.Alone.Take()) is { } problem)
+        if (Attach() is { } problem)
         {
             LogBroken(problem);
             return 1;
         }
-        if (StateDirectory.Prepare(parts.Instance.Settings.StateDirectory) is { } open) LogOpen(parts.Log, open);
-        if (parts.Fencing.Inherit() is { } left) driver.Inherit(left);
-        parts.Guard.Start();
-        parts.Owner.Start();
-        (int? code, Task work) = await DriveAsync(driver, driver.Ended, Task.Run(() => parts.Looks.RunAsync(() => parts.Actions.Number)));
+        (int? code, Task work) = await DriveAsync(this, ended.Task, looksEnded.Task);
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);

@@ -14,11 +14,14 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>The driver of the core: it shows the core what there is, and has <see cref="NodeParts"/> do what the core says, in that order.</summary>
-internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
+/// <param name="parts">What observes and acts.</param>
+/// <param name="voter">The node.</param>
+/// <param name="ended">Gets the exit code, when the core has decided that the agent ends.</param>
+/// <param name="former">The last snapshot of the driver that this one replaces, or null.</param>
+internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompletionSource<int> ended, NodeSnapshot? former) : IDriver
 {
     private readonly NodeLook look = new(parts, voter);
-    private readonly NodeStatus status = new(parts, voter, parts.Log);
-    private readonly TaskCompletionSource<int> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly NodeStatus status = new(parts, voter, parts.Log, former);
     private NodeCore core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty);
     private bool wasPaused;
 
@@ -27,9 +30,6 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
 
     /// <summary>The node as of the last turn.</summary>
     public NodeSnapshot Snapshot => status.Snapshot;
-
-    /// <summary>The exit code, when the core has decided that the agent ends.</summary>
-    public Task<int> Ended => ended.Task;
 
     /// <summary>Begins with the lease of an earlier life of the agent; before the first turn.</summary>
     public void Inherit(HeldLease left) => core = new(voter.Self, Proposer.NewNumber(), NodeMemory.Empty.Restore(left));
@@ -147,11 +147,14 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter) : IDriver
                 if (!ended.Task.IsCompleted) LogEnding(parts.Log, end.IsError ? "see the reason above" : "shutdown requested");
                 ended.TrySetResult(end.IsError ? 1 : 0);
                 break;
+            case RunUpgradeJob job:
+                parts.Upgrades.Keep(job.Order, parts.Instance, view.State);
+                break;
             case LookAtRemote:
                 parts.Remote.Begin();
                 break;
             case SetNames order:
-                parts.Names.Set(order, parts.Awaited.Work, voter.Ending);
+                parts.Names.Set(order, parts.Awaited.Work, parts.Ending);
                 break;
             case PreparePoolers order:
                 parts.Poolers.Prepare(order.RequestIndex);

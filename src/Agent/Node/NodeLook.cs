@@ -62,6 +62,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Traits = Traits(node),
             Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
             Poolers = parts.Poolers.Work,
+            Upgrade = parts.Upgrades.Observe(seen.ProgramVersion),
             Raft = new()
             {
                 Address = voter.Address,
@@ -243,7 +244,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             RemoveDataOnRewindFailure = postgres.RemoveDataDirectoryOnRewindFailure,
             RemoveDataOnDivergedTimelines = postgres.RemoveDataDirectoryOnDivergedTimelines,
             HasCustomBootstrap = postgres.CustomBootstrap is not null,
-            RestoresFromArchive = postgres.RecoveryConf.ContainsKey("restore_command") || postgres.Parameters.ContainsKey("restore_command"),
+            RestoresFromArchive = postgres.RecoveryConf.GetValueOrDefault("restore_command", postgres.Parameters.GetValueOrDefault("restore_command", "")) != "",
             RestoresWithoutLeader = postgres.RestoresWithoutLeader,
             ClonesOverData = postgres.ClonesOverData,
             NoStream = tags.NoStream,

@@ -20,13 +20,16 @@ namespace Patroni.Raft.Agent.Node;
 internal sealed class NodeParts : IAsyncDisposable
 {
     private readonly Voter voter;
+    private readonly CancellationTokenSource ending;
 
     /// <param name="voter">The node.</param>
     /// <param name="guardCommand">How the guard is started.</param>
+    /// <param name="upgrades">Runs the jobs of a major upgrade.</param>
     /// <param name="held">The lease that the core has proven.</param>
-    public NodeParts(Voter voter, GuardCommand guardCommand, Func<HeldLease?> held)
+    public NodeParts(Voter voter, GuardCommand guardCommand, UpgradeManager upgrades, Func<HeldLease?> held)
     {
-        this.voter = voter;
+        (this.voter, Upgrades, ending) = (voter, upgrades, CancellationTokenSource.CreateLinkedTokenSource(voter.Ending));
+        Ending = ending.Token;
         (ConfigurationStore files, ILoggerFactory loggers) = (voter.Configuration, voter.Loggers);
         Action wake = voter.Mailbox.Wake;
         Log = loggers.CreateLogger<NodeAgent>();
@@ -39,28 +42,30 @@ internal sealed class NodeParts : IAsyncDisposable
         Looks = new(voter, new(Instance, voter.Self, Owner));
         // It may have fenced.
         Guard.Changed += LookAgain;
-        Actions = new(voter.Mailbox, Looks.Observer, voter.Ending);
+        Actions = new(voter.Mailbox, Looks.Observer, Ending);
+        Looks.Observer.IsConverting = () => Actions.Running?.Kind == ActionKind.Upgrade;
         Looks.Observer.IsActionRunning = () => Actions.Running is not null;
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
             loggers.CreateLogger<ActionExecutor>())
         {
             CurrentState = () => voter.Cluster.Current.State,
             WhyNotOurs = () => Owner.Look().Problem ?? Instance.Volumes.WhyMissing(Instance.Settings),
+            RunUpgradeJob = (order, state, cancellation) => upgrades.RunAsync(order, Instance, state, cancellation),
             SettingsOf = dynamic => AgentSettings.ForPostgres(files.Current, dynamic),
         };
         Fencing = new(Instance.Controller, Guard, Actions, Looks.Trigger, Log);
         Rounds = new(voter, Instance, () => Fencing.IsArmed);
-        Reach = new(wake, voter.Ending);
-        Ports = new(Instance, voter.Self, wake, voter.Ending);
+        Reach = new(wake, Ending);
+        Ports = new(Instance, voter.Self, wake, Ending);
         Remote = new(voter, Instance, Looks, Log);
-        Checkpoints = new(Instance, Looks.Trigger, Log, voter.Ending);
+        Checkpoints = new(Instance, Looks.Trigger, Log, Ending);
         Callbacks = new(Instance, new(loggers));
         Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
         Awaited = new(Instance, loggers.CreateLogger<AwaitedKeeper>());
         Horizons = new(Instance, wake, loggers.CreateLogger<HorizonWatch>());
         Names = new(Instance, NamesAreSet, loggers.CreateLogger<NamesKeeper>());
-        Poolers = new(files, voter.Cluster, Instance, wake, voter.Ending, loggers.CreateLogger<PoolerKeeper>());
+        Poolers = new(files, voter.Cluster, Instance, wake, Ending, loggers.CreateLogger<PoolerKeeper>());
         Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());
         Configuration = new(voter, Instance, Log);
         DataProbe = new(ProbedDirectories, wake)
@@ -96,7 +101,10 @@ internal sealed class NodeParts : IAsyncDisposable
     public AddressKeeper Addresses { get; }
     public ConfigurationKeeper Configuration { get; }
     public DiskProbe DataProbe { get; }
-    public OperatorRequests Requests { get; } = new();
+    public UpgradeManager Upgrades { get; }
+    public OperatorRequests Requests { get; init; } = new();
+    /// <summary>Cancelled when the agent ends, or replaces these parts.</summary>
+    public CancellationToken Ending { get; }
 
     /// <summary>Whether a look at PostgreSQL began after everything that was done here. In this order: a fence that is over has been counted.</summary>
     public bool IsFresh(Observation seen) => !Fencing.IsFencing && Actions.IsIdleSince(seen);
@@ -112,6 +120,8 @@ internal sealed class NodeParts : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        if (!ending.IsCancellationRequested) await ending.CancelAsync();
+        ending.Dispose();
         Fencing.Dispose();
         Guard.Dispose();
         Owner.Dispose();

@@ -17,7 +17,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>What people see of the turns: the snapshot from which the API answers, and a line in the log for what is new. Written by the loop alone.</summary>
-internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger log)
+internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger log, NodeSnapshot? former)
 {
     private const long DoubtToldMs = 60_000;
     private readonly IncidentTracker incidents = new();
@@ -30,7 +30,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
     private bool wasInDoubt;
     private long? doubtToldMs;
     private ImmutableArray<string> notWaitingTold = [];
-    private volatile NodeSnapshot snapshot = new()
+    private volatile NodeSnapshot snapshot = former ?? new()
     {
         Self = voter.Self,
         Scope = voter.Configuration.Current.Scope,

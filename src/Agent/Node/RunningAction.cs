@@ -18,7 +18,8 @@ internal sealed class RunningAction(ActionKind kind, NodeName? copiedLeader, Can
     public NodeName? CopiedLeader => copiedLeader;
 
     /// <summary>Whether it replaces the data directory, which must find it empty.</summary>
-    public bool ReplacesData => kind is ActionKind.Initialize or ActionKind.Clone or ActionKind.Rewind or ActionKind.RemoveData;
+    public bool ReplacesData => kind is ActionKind.Initialize or ActionKind.Clone or ActionKind.Rewind or ActionKind.RemoveData
+        or ActionKind.Upgrade or ActionKind.ChangeVersion;
 
     /// <summary>Tells the work that it is to end.</summary>
     public CancellationToken Token => source.Token;

@@ -6,7 +6,7 @@ namespace Patroni.Raft.Api.Contracts;
 /// <summary><c>POST /operations</c>.</summary>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 public sealed record OperationRequest(
-    [Doc("rolling-restart, reinit, restore, demote-cluster or promote-cluster.")] string Kind,
+    [Doc("rolling-restart, reinit, restore, demote-cluster, promote-cluster, upgrade-check, upgrade, upgrade-rollback or upgrade-finish.")] string Kind,
     [Doc("The parameters of that kind.")] SettingMap? Parameters = null,
     [Doc("Return the plan, and change nothing.")] bool? Check = null) : IApiRequest;
 
@@ -36,7 +36,8 @@ public sealed record OperationInfo(
     string? Ended = null,
     [Doc("Why the operation ended, and the state that it left.")] string? Result = null,
     [Doc("The requester.")] string? By = null,
-    [Doc("The requester's reason.")] string? Reason = null)
+    [Doc("The requester's reason.")] string? Reason = null,
+    [Doc("What the members have found in that step. Each entry begins with the member's name.")] IReadOnlyList<string>? Findings = null)
 {
     /// <summary>Whether it has not ended.</summary>
     [JsonIgnore] public bool IsRunning => Status == "running";

@@ -23,7 +23,9 @@ internal static class OperationDocument
             Ended: runs ? null : Time(operation.ChangedUnixMs),
             Result: Given(operation.Reason),
             By: Given(operation.By?.Name),
-            Reason: Given(operation.By?.Reason));
+            Reason: Given(operation.By?.Reason),
+            Findings: Omitted.IfEmpty(operation.Step.Tasks.Where(static task => task.State == TaskState.Done).SelectMany(
+                static task => task.Reason.Split('\n', StringSplitOptions.RemoveEmptyEntries), static (task, line) => $"{task.Node}: {line}")));
     }
 
     private static string Time(long unixMs) =>

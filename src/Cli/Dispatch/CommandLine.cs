@@ -84,6 +84,7 @@ public static class CommandLine
         SecretsVerb.AddTo(root, client, terminal);
         RestartVerb.AddTo(root, client, terminal);
         ReinitVerb.AddTo(root, client, terminal);
+        UpgradeVerbs.AddTo(root, client, terminal);
         OperationVerbs.AddTo(root, client, terminal);
         FlushVerb.AddTo(root, client, terminal);
         InformationVerbs.AddTo(root, client, terminal);

@@ -13,7 +13,7 @@ internal static class HelpGroups
         ("Connect to PostgreSQL", ["dsn", "query"]),
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
-        ("Maintain members", ["restart", "reinit", "operation", "maintenance", "fence", "unfence", "flush"]),
+        ("Maintain members", ["restart", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),
         ("Recover from a disaster", ["restore", "dr", "demote-cluster", "promote-cluster"]),
     ];

@@ -14,7 +14,7 @@ internal static class OperationText
     {
         (var step, null) => step,
         ("switchover", var member) => $"switchover from {member}",
-        ("inspect" or "catch-up", _) => operation.Step,
+        ("inspect" or "catch-up" or "members", _) => operation.Step,
         var (step, member) => $"{step} {member}",
     };
 
@@ -23,6 +23,8 @@ internal static class OperationText
 
     public static string Outcome(OperationInfo operation) =>
         $"{Title(operation)} {(operation.Status == "cancelled" ? "was " : "")}{operation.Status}: {operation.Result}";
+
+    public static string Findings(OperationInfo operation) => string.Concat((operation.Findings ?? []).Select(static finding => $"  {finding}\n"));
 
     public static string Plan(OperationPlanResponse plan) => "Plan:\n" + string.Concat(plan.Plan.Select(static (step, i) => $"  {i + 1}. {step}\n"));
 
@@ -42,6 +44,7 @@ internal static class OperationText
             ("Step deadline", operation.Deadline is { } deadline ? ApiTime.Text(deadline) : null),
             ("Ended", operation.Ended is { } ended ? ApiTime.Text(ended) : null), ("Result", operation.Result),
         ];
-        return $"{Title(operation)}\n" + string.Concat(lines.Where(static line => line.Value is not null).Select(static line => $"  {line.Label + ":",-15}{line.Value}\n"));
+        return $"{Title(operation)}\n" + string.Concat(lines.Where(static line => line.Value is not null).Select(static line => $"  {line.Label + ":",-15}{line.Value}\n"))
+            + Findings(operation);
     }
 }

@@ -62,6 +62,7 @@ internal static class OperationDisplay
             operation = await operations.FollowAsync(operation, now => Show(now, terminal.Output.WriteLine, null), null, cancellation);
         }
 
+        terminal.Output.Write(OperationText.Findings(operation));
         terminal.Output.WriteLine(OperationText.Outcome(RequireSuccess(operation)));
         return 0;
     }

@@ -63,7 +63,7 @@ internal static partial class RestartVerb
         });
     }
 
-    private static double? Seconds(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) is { } text
+    internal static double? Seconds(ParseResult parsed, Option<string?> option) => parsed.GetValue(option) is { } text
         ? SettingReader.Milliseconds(new SettingScalar(text, SettingScalarKind.Text)) / 1000d
             ?? throw new CliException($"Invalid value for '{option.Name}': '{text}' is not a duration such as 30 or 5min.")
         : null;

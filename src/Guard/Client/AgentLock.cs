@@ -14,11 +14,29 @@ namespace Patroni.Raft.Guard.Client;
 public sealed class AgentLock(GuardFiles files)
 {
     private readonly InstanceLock ofPlace = new(), ofData = new();
+    private readonly Lock gate = new();
+    private bool isReleased;
 
     /// <summary>
     /// Takes the locks, and again those of what was replaced since (a clone brings another directory); null, or who has it. May wait for the disk.
     /// </summary>
-    public string? Take() => ofPlace.TryTakeDirectory(files.Directory) & ofData.TryTakeDirectory(Inside(files.DataDir)) ? null : Explain(files.DataDir);
+    public string? Take()
+    {
+        lock (gate)
+            if (isReleased || ofPlace.TryTakeDirectory(files.Directory) & ofData.TryTakeDirectory(Inside(files.DataDir))) return null;
+        return Explain(files.DataDir);
+    }
+
+    /// <summary>Gives the locks up for good, so that this process can take them again after a major upgrade.</summary>
+    public void Release()
+    {
+        lock (gate)
+        {
+            isReleased = true;
+            ofPlace.Release();
+            ofData.Release();
+        }
+    }
 
     /// <summary>Whose the directory is, for an agent that is about to start and has no lock yet; null when it is free.</summary>
     public static string? WhoHas(string dataDir) =>

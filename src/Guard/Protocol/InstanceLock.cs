@@ -38,6 +38,16 @@ internal sealed class InstanceLock
         }
     }
 
+    /// <summary>Gives the lock up.</summary>
+    internal void Release()
+    {
+        lock (gate)
+        {
+            if (held is { } old) LetGo(old.Fd);
+            held = null;
+        }
+    }
+
     /// <summary>Whether a guard holds the lock of a data directory.</summary>
     internal static bool IsHeld(string dataDir)
     {

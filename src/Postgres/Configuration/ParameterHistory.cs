@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -29,13 +30,7 @@ internal static class ParameterHistory
             + "log_lock_failures max_active_replication_origins md5_password_warnings oauth_validator_libraries ssl_groups ssl_tls13_ciphers "
             + "track_cost_delay_timing vacuum_max_eager_freeze_failure_rate vacuum_truncate"));
 
-    private static readonly FrozenDictionary<string, int> Went = Table(
-        (10, "min_parallel_relation_size sql_inheritance"),
-        (13, "wal_keep_segments"),
-        (14, "operator_precedence_warning vacuum_cleanup_index_scale_factor"),
-        (15, "stats_temp_directory"),
-        (16, "force_parallel_mode promote_trigger_file vacuum_defer_cleanup_age"),
-        (17, "db_user_namespace old_snapshot_threshold trace_recovery_messages"));
+    private static readonly FrozenDictionary<string, int> Went = RemovedParameters.Since;
 
     // With the oldest version of which a minor release has them.
     private static readonly FrozenDictionary<string, int> CameLater = Table(

@@ -29,6 +29,8 @@ internal sealed record ChildSpec
     internal ProgressLimit? Progress { get; init; }
     /// <summary>The data directory that a user's command writes to (<see cref="WriterMark"/>), or null.</summary>
     internal string? WritesTo { get; init; }
+    /// <summary>Runs after a failure, before <see cref="Tool"/> kills the marked processes that the program has left behind.</summary>
+    internal Func<Task> BeforeKill { get; init; } = static () => Task.CompletedTask;
     /// <summary>Whether it gets the variables that Kubernetes sets, which kubectl and client libraries need.</summary>
     internal bool KeepsKubernetes { get; private init; }
 

@@ -12,7 +12,9 @@ public static class HookCommand
     /// <param name="limit">When it is killed, with everything that it started.</param>
     /// <param name="cancellation">Kills it too.</param>
     /// <param name="progress">Kills it earlier when it makes no progress.</param>
-    public static async Task<string?> RunAsync(string? command, TimeSpan limit, CancellationToken cancellation, ProgressLimit? progress = null)
+    /// <param name="appended">Further arguments.</param>
+    public static async Task<string?> RunAsync(
+        string? command, TimeSpan limit, CancellationToken cancellation, ProgressLimit? progress = null, string[]? appended = null)
     {
         if (string.IsNullOrWhiteSpace(command)) return null;
         if (ShellWords.Split(command) is not [var file, .. var arguments]) return $"'{command}' has an unclosed quote";
@@ -20,7 +22,7 @@ public static class HookCommand
         // A program on a file system that hangs cannot even be started or killed. Whoever waits for the command goes on all the same, and the pool keeps its
         // threads however often it is tried.
         Task<(ChildProcess? Child, string? Error)> starting = Task.Factory.StartNew(() => ChildProcess.Start(
-            ChildSpec.OfUser(file, arguments) with { SharesOutput = true }),
+            ChildSpec.OfUser(file, [.. arguments, .. appended ?? []]) with { SharesOutput = true }),
             CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         timeout.CancelAfter(limit);

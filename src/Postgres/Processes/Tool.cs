@@ -55,14 +55,14 @@ internal static class Tool
             {
                 ProcessExit exit = await child.Exited.WaitAsync(limit.Token);
                 if (exit.IsSuccess) mark?.Release();
-                else mark?.Kill();
+                else await KillLeftoversAsync(spec, mark);
                 await RestAsync(output);
                 return new(exit, output.IsCompletedSuccessfully ? output.Result : "", null);
             }
             catch (OperationCanceledException)
             {
                 child.KillGroup();
-                mark?.Kill();
+                await KillLeftoversAsync(spec, mark);
                 // A program that survives may still write, so nothing else may begin. The monitor reports it.
                 await child.Exited;
                 await RestAsync(output);
@@ -72,6 +72,12 @@ internal static class Tool
                     : $"timed out and was killed after {timeout.Value.TotalSeconds:F0} s");
             }
         }
+    }
+
+    private static async Task KillLeftoversAsync(ChildSpec spec, WriterMark? mark)
+    {
+        await spec.BeforeKill();
+        mark?.Kill();
     }
 
     /// <summary>

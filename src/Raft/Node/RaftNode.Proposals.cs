@@ -275,6 +275,8 @@ public sealed partial class RaftNode
         public Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation)
             => node.AnswerNonVoterAsync(kind, request, cancellation);
 
+        public byte[] ReadFile(long number, long offset) => node.ReadSharedFile(number, offset);
+
         public void Move(string transport) => node.Order(node.Find(transport));
 
         public (long Index, ReadOnlyMemory<byte> Content) ReadSnapshot()

@@ -136,6 +136,16 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return refusal.Length == 0 ? null : Encoding.UTF8.GetString(refusal);
     }
 
+    /// <summary>See <see cref="IPeerRequests.ReadFile"/>.</summary>
+    public Task<byte[]> ReadFileAsync(EndPoint peer, long number, long offset, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.ReadFile);
+        request.Int64(number);
+        request.Int64(offset);
+        return AskAsync(peer, request.ToArray(), cancellation);
+    }
+
     /// <summary>Sends the request of a non-voter to the Raft leader, and returns the answer unchanged.</summary>
     public Task<byte[]> PassOnAsync(EndPoint leader, byte[] request, CancellationToken cancellation)
         => AskLinkAsync(leader, request, cancellation);

@@ -114,6 +114,11 @@ internal static class PeerRequestServer
                 or RequestKind.PassOn when sameGroup:
                 answer.Raw(await requests.AnswerNonVoterAsync(kind, request[1..], cancellation));
                 break;
+            case RequestKind.ReadFile when sameGroup:
+                // The disk may hang, and the other requests of this connection must not wait for it.
+                answer.Raw(await Task.Run(() => requests.ReadFile(
+                    BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]), BinaryPrimitives.ReadInt64LittleEndian(request.Span[9..])), cancellation));
+                break;
             case RequestKind.Standing:
                 answer.Raw(new Standing(StandingKind.OtherGroup).Encode());
                 break;

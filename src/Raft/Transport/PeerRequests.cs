@@ -20,6 +20,7 @@ internal enum RequestKind : byte
     InviteNonVoter = 12,
     ChangeVote = 13,
     PassOn = 14,
+    ReadFile = 15,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -159,6 +160,9 @@ internal interface IPeerRequests
 
     /// <summary>Answers one of the requests from and to non-voters.</summary>
     Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation);
+
+    /// <summary>A part of a file that this node offers; see <c>RaftNode.SharedFile</c>.</summary>
+    byte[] ReadFile(long number, long offset);
 
     /// <summary>The leader moves the group to another transport.</summary>
     void Move(string transport);

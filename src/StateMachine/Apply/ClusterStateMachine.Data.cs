@@ -15,6 +15,8 @@ public static partial class ClusterStateMachine
     private static HighWaterMark? HighWaterAfter(ClusterState state, Member? before, MemberReport report)
     {
         HighWaterMark? mark = before?.HighWater;
+        // A report can be older than a major upgrade or its rollback.
+        if (report.SystemIdentifier == state.Upgrade?.OtherSystem) return mark;
         // The agent is filling an empty directory, so the data that the mark describes is gone. A copy that a no_leader method restores is judged by its lag.
         if (report.State == PostgresState.CreatingReplica && report.Incarnation == Incarnation.None) return null;
         if (state.FeatureLevel < FeatureLevels.DataSafetyLevel || report.Flushed is not { } flushed) return mark;

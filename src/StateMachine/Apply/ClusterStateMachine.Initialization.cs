@@ -96,6 +96,7 @@ public static partial class ClusterStateMachine
         context.State = context.State with
         {
             SystemIdentifier = 0,
+            Upgrade = null,
             Config = new("{}", context.Index),
             ConfigVersions = null,
             Sync = SyncState.None,

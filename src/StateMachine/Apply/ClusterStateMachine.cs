@@ -96,6 +96,9 @@ public static partial class ClusterStateMachine
         CommandTag.AdvanceOperation => OperationHandlers.Advance(context, (AdvanceOperation)c),
         CommandTag.EndOperation => OperationHandlers.End(context, (EndOperation)c),
         CommandTag.ReportTask => OperationHandlers.Report(context, (ReportTask)c),
+        CommandTag.CommitUpgrade => Upgrade(context, (CommitUpgrade)c),
+        CommandTag.RollBackUpgrade => RollBack(context),
+        CommandTag.FinishUpgrade => Finish(context, (FinishUpgrade)c),
     };
 #pragma warning restore CS8524
 }

@@ -40,7 +40,7 @@ internal static class OperationHandlers
         Operation? next = context.State.Operation;
         if (next?.Step.TaskOf(c.Node) is { } task)
         {
-            ImmutableArray<MemberTask> tasks = next.Step.Tasks.Replace(task, task with { State = c.State, Reason = Limits.Brief(c.Reason) });
+            ImmutableArray<MemberTask> tasks = next.Step.Tasks.Replace(task, task with { State = c.State, Reason = Limits.Brief(c.Reason), Result = c.Result });
             next = next with { Version = context.Index, Step = next.Step with { Tasks = tasks } };
         }
         return context.MoveOperation(OperationTrigger.Report, next, null) ?? ApplyInner(context, c.Touch, null);

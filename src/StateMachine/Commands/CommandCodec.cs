@@ -162,6 +162,9 @@ public static class CommandCodec
         CommandTag.AdvanceOperation => AdvanceOperation.Read(ref r),
         CommandTag.EndOperation => EndOperation.Read(ref r),
         CommandTag.ReportTask => ReportTask.Read(ref r),
+        CommandTag.CommitUpgrade => CommitUpgrade.Read(ref r),
+        CommandTag.RollBackUpgrade => RollBackUpgrade.Read(ref r),
+        CommandTag.FinishUpgrade => FinishUpgrade.Read(ref r),
     };
 #pragma warning restore CS8524
 }

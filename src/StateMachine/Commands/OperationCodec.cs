@@ -11,7 +11,7 @@ internal static class OperationCodec
         w.Text(step.Name).Int64(step.TimeoutMs).OptionalNode(step.Node).Bool(step.Drains)
             .List(step.Done, static (w, node) => w.Node(node))
             .List(step.Tasks, static (w, task) => w.Node(task.Node).Byte((byte)task.Kind).Int64(task.Index).UInt64(task.Position.Value)
-                .UInt64(task.Incarnation.Value).Bool(task.Interrupts).Byte((byte)task.State).Text(task.Reason));
+                .UInt64(task.Incarnation.Value).Bool(task.Interrupts).Byte((byte)task.State).Text(task.Reason).Result(task.Result));
 
     public static OperationStep Step(this ref WireReader r) => new(r.Text(), r.Int64())
     {
@@ -26,8 +26,14 @@ internal static class OperationCodec
             Interrupts = r.Bool(),
             State = r.Enum<TaskState>(),
             Reason = r.Text(),
+            Result = r.Result(),
         }),
     };
+
+    public static WireWriter Result(this WireWriter w, TaskResult result) =>
+        w.UInt64(result.Position.Value).UInt64(result.SystemIdentifier).UInt64(result.Incarnation.Value);
+
+    public static TaskResult Result(this ref WireReader r) => new(new(r.UInt64()), r.UInt64(), new(r.UInt64()));
 
     /// <summary>A command within another one. The tag 0 stands for none.</summary>
     public static WireWriter Inner(this WireWriter w, Command? command)

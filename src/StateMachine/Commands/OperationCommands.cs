@@ -50,17 +50,18 @@ public sealed record EndOperation(long ExpectedVersion, OperationStatus Status, 
 /// <param name="Touch">The member and its status. Both are recorded together, so a planner never judges a result by an older status.</param>
 /// <param name="TaskIndex">The task.</param>
 /// <param name="State">Its new state.</param>
-/// <param name="Reason">Why it failed; empty otherwise.</param>
-public sealed record ReportTask(TouchMember Touch, long TaskIndex, TaskState State, string Reason) : Command
+/// <param name="Reason">See <see cref="MemberTask.Reason"/>.</param>
+/// <param name="Result">See <see cref="MemberTask.Result"/>.</param>
+public sealed record ReportTask(TouchMember Touch, long TaskIndex, TaskState State, string Reason, TaskResult Result = default) : Command
 {
     /// <summary>The member.</summary>
     public NodeName Node => Touch.Node;
 
     internal override CommandTag Tag => CommandTag.ReportTask;
 
-    internal override void Write(WireWriter w) => w.Inner(Touch).Int64(TaskIndex).Byte((byte)State).Text(Reason);
+    internal override void Write(WireWriter w) => w.Inner(Touch).Int64(TaskIndex).Byte((byte)State).Text(Reason).Result(Result);
 
     internal static ReportTask Read(ref WireReader r) => new(
         r.Inner() as TouchMember ?? throw new UndecodableException("The report of a task lacks the member's status."),
-        r.Int64(), r.Enum<TaskState>(), r.Text());
+        r.Int64(), r.Enum<TaskState>(), r.Text(), r.Result());
 }

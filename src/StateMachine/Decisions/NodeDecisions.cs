@@ -10,6 +10,7 @@ using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.StandbyCluster;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Upgrades;
 
 namespace Patroni.Raft.StateMachine.Decisions;
 
@@ -40,6 +41,7 @@ public static class NodeDecisions
         new("The local primary runs but does not serve clients.", StallDecisions.WhenStalled),
         new("The agent is shutting down.", static view => SyncDecisions.LeaveSetFirst(view, ShutdownDecisions.Shutdown(view))),
         new("The member is manually fenced.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Fenced(view))),
+        new("A major upgrade keeps PostgreSQL stopped, or the member has the wrong major version.", UpgradeDecisions.Decide),
         new("The member is a synchronous standby, and the primary is down.", PledgeDecisions.Pledge),
         new("An operator requested a restart or a re-clone.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Requested(view))),
         new("Poolers are paused for a switchover from this member.", PoolerDecisions.StayDown),

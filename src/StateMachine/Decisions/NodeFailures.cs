@@ -17,6 +17,8 @@ public static class NodeFailures
     {
         if (!view.Observed.Directory.AreMarksKnown)
             return "the agent starts no operation, because patroni.raft.promoting or patroni.raft.following in the data directory cannot be read; check the owner and permissions of these files";
+        // pg_upgrade disables the old data directory on purpose.
+        if (view.Observed.Upgrade.Stage >= UpgradeStage.Converting) return null;
         bool runs = view.Server is PrimaryServer or StandbyServer;
         (ActionKind kind, string what)? failing =
             view.State.SystemIdentifier == 0 && RetryRules.AttemptsOf(view, ActionKind.Initialize) is not null ? (ActionKind.Initialize, "the bootstrap failed")

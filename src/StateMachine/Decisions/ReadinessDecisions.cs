@@ -8,6 +8,7 @@ using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Upgrades;
 
 namespace Patroni.Raft.StateMachine.Decisions;
 
@@ -38,7 +39,8 @@ public static class ReadinessDecisions
     internal static Decision? ForeignData(NodeView view)
     {
         if (!view.StateIsCurrent || view.State.SystemIdentifier == 0
-            || view.Data is not PresentData data || data.SystemIdentifier == view.State.SystemIdentifier) return null;
+            || view.Data is not PresentData data || data.SystemIdentifier == view.State.SystemIdentifier
+            || data.SystemIdentifier == view.State.Upgrade?.OtherSystem || view.Observed.Upgrade.Stage == UpgradeStage.Switching) return null;
         // Its claim expired before it was done, and another node was quicker.
         if (data.IsUnused && view.Server is ServerStopped)
         {
@@ -64,6 +66,7 @@ public static class ReadinessDecisions
             return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
         if (action is ActionKind.Clone && view.Observed.Agent.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
+        if (UpgradeDecisions.CancelConversion(view) is { } cancel) return cancel;
         if (action == ActionKind.StartPrimary && StallDecisions.FailOverFromStart(view) is { } failover) return failover;
         if (QuorumDecisions.StartsReadOnlyInVain(view))
             return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());

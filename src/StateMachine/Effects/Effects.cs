@@ -46,6 +46,14 @@ public sealed record Fence : Effect
 /// <param name="Reason">Why.</param>
 public sealed record RefuseRequest(string Reason) : Effect;
 
+/// <summary>Report the member's task as failed. The core consumes this effect.</summary>
+/// <param name="Reason">Why.</param>
+public sealed record FailTask(string Reason) : Effect;
+
+/// <summary>Have this job of a major upgrade run in the background. Any other job is cancelled first.</summary>
+/// <param name="Order">The job; null for none.</param>
+public sealed record RunUpgradeJob(UpgradeOrder? Order) : Effect;
+
 /// <summary>Cancel the running action.</summary>
 public sealed record CancelAction : Effect;
 

@@ -85,6 +85,9 @@ public sealed record StopAction(bool ForHandover) : NodeAction
     /// </summary>
     public bool IsDemotion { get; init; }
 
+    /// <summary>Whether the major version changes afterwards. The stop then fails unless all WAL is archived.</summary>
+    public bool IsForUpgrade { get; init; }
+
     /// <summary>Whether a checkpoint was written right before, because clients wait by now.</summary>
     public bool IsPrepared { get; init; }
 
@@ -181,6 +184,17 @@ public sealed record CopySlotsAction(NodeName Leader, ImmutableArray<string> Nam
 {
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.CopySlots;
+}
+
+/// <summary>A job of a major upgrade that needs PostgreSQL stopped.</summary>
+/// <param name="Order">The job.</param>
+public sealed record UpgradeAction(UpgradeOrder Order) : NodeAction
+{
+    /// <inheritdoc/>
+    public override ActionKind Kind => Order.Job == UpgradeJob.Convert ? ActionKind.Upgrade : ActionKind.ChangeVersion;
+
+    /// <summary>pg_upgrade starts servers of its own. No client can reach them, but the guard must end them with the lease.</summary>
+    public override bool MayMakeWritable => Order.Job == UpgradeJob.Convert;
 }
 
 /// <summary>How an action ended.</summary>

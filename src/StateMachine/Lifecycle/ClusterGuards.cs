@@ -56,6 +56,26 @@ internal static class ClusterGuards
         [ClusterTrigger.Unblock] = Blocks,
         [ClusterTrigger.FollowRemote] = [.. Holds<FollowRemote>(static c => (c.Epoch, c.Node)), .. Stopped],
         [ClusterTrigger.ReportStandby] = [.. Holds<ReportStandbyLeader>(static c => (c.Epoch, c.Node)), .. Follows],
+        [ClusterTrigger.Upgrade] =
+        [
+            InForce<CommitUpgrade>(static c => c.Epoch),
+            Guard.For<CommitUpgrade>("the upgrade's operation is running, and no switchover or demotion is requested", static (asked, c) =>
+                asked.State is { Handover: null, Following: null } state && state.Operation?.Id == c.Upgrade.Id
+                    ? null
+                    : new(OutcomeCode.RequestConflict, Why.NoOpenUpgrade.Of(c.Upgrade.Id))),
+            Guard.For<CommitUpgrade>("the upgrade continues the cluster's data, and the reserve has the shutdown checkpoint", static (asked, c) =>
+                c.Upgrade is { NewSystem: not 0 } upgrade && upgrade.OldSystem == asked.State.SystemIdentifier && upgrade.NewSystem != upgrade.OldSystem
+                && (upgrade.Reserve is null || upgrade.Proven.Any(member => member.Node == upgrade.Reserve))
+                    ? null
+                    : new(OutcomeCode.Invalid, Why.NoOpenUpgrade.Of(c.Upgrade.Id))),
+        ],
+        [ClusterTrigger.RollBack] =
+        [
+            Guard.For<RollBackUpgrade>("the upgrade is neither finished nor rolled back, and its reserve is a member", static (asked, c) =>
+                asked.State is { Following: null, Upgrade: { KeptReserve: { } reserve } upgrade } && upgrade.Id == c.Id && asked.State.Members.ContainsKey(reserve)
+                    ? null
+                    : new(OutcomeCode.RequestConflict, Why.NoOpenUpgrade.Of(c.Id))),
+        ],
     };
 
     /// <summary>A condition of a command that names an epoch: what another leadership was told counts for nothing.</summary>

@@ -50,6 +50,10 @@ public enum ClusterTrigger
     Block,
     /// <summary>They go on.</summary>
     Unblock,
+    /// <summary>A new major version takes effect.</summary>
+    Upgrade,
+    /// <summary>The old major version takes effect again.</summary>
+    RollBack,
 }
 
 /// <summary>The leadership of a cluster that exists (<see cref="InitializationLifecycle"/>) as one table; <c>docs/lifecycle.md</c> is generated from it.</summary>
@@ -91,6 +95,9 @@ public static class ClusterLifecycle
         new(ClusterPhase.Led, ClusterTrigger.ReportStandby, ClusterPhase.Led, "leader.follows-on", "the remote primary changed its timeline"),
         new(ClusterPhase.Led, ClusterTrigger.LeaveRemote, ClusterPhase.Elected, "cluster.leave-remote",
             "the standby cluster stops following the remote primary; its leader will be promoted"),
+        new(ClusterPhase.Led, ClusterTrigger.Upgrade, ClusterPhase.Elected, "upgrade.commit", "the leader will start the new major version on timeline 1"),
+        new(ClusterPhase.Vacant, ClusterTrigger.RollBack, ClusterPhase.Vacant, "upgrade.rollback",
+            "the old major version is in effect again, and the reserve standby is the candidate"),
         new(ClusterPhase.Vacant, ClusterTrigger.Wipe, ClusterPhase.Uninitialized, "cluster.wipe", "an operator removed the cluster"),
     ], ClusterGuards.All, static (_, asked) => Illegal(asked));
 

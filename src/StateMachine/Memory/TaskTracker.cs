@@ -80,17 +80,21 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
                 CloneFromLeader = asked.CloneFromLeader || Task.Kind == TaskKind.RecloneFromLeader,
             };
         }
-        bool isConfirmed = world.NowMs - ConfirmedMs <= Math.Max(ConfirmedForMs, world.State.Settings.RetryTimeoutMs);
-        return HasBegun || !isConfirmed || asked.Kind != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
+        return HasBegun || !IsConfirmed(world) || asked.Kind != NodeRequest.None || Request == NodeRequest.None || HasOtherData(world)
             ? (asked, null)
             : (asked with { Kind = Request }, Task);
     }
+
+    /// <summary>Whether the task was open a moment ago, so that PostgreSQL may be stopped for it.</summary>
+    internal bool IsConfirmed(NodeObservation world) =>
+        Failure is null && world.NowMs - ConfirmedMs <= Math.Max(ConfirmedForMs, world.State.Settings.RetryTimeoutMs);
 
     /// <summary>Takes note of the turn's decision, and adds what the task needs beside it.</summary>
     internal (TaskTracker Tracker, Effect? Effect) After(Decision decision, NodeView view)
     {
         if (!IsOpen || Failure is not null) return (this, null);
         if (Task.Kind == TaskKind.CheckRemote) return (this, RemoteSeen(view) is null ? new LookAtRemote() : null);
+        if (decision.Effects.OfType<FailTask>().FirstOrDefault() is { } failure) return (Fail(failure.Reason, view.NowMs), null);
         if (view.RequestedBy is null) return (this, null);
         if (decision.Effects.OfType<RefuseRequest>().FirstOrDefault() is { } refusal) return (Fail(refusal.Reason, view.NowMs), null);
         if (Task.Interrupts && !HasInterrupted) return (this with { HasInterrupted = true }, view.Observed.Action.Running is null ? null : new CancelAction());
@@ -101,7 +105,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
 
     /// <summary>The tracker that waits for a new status report; null if none is needed, or an earlier one could be mistaken for it.</summary>
     internal TaskTracker? Confirm(NodeObservation world) =>
-        HasBegun || Failure is not null || Request == NodeRequest.None || world.NowMs - ConfirmedMs < ConfirmEveryMs
+        HasBegun || Failure is not null || !StopsServer || world.NowMs - ConfirmedMs < ConfirmEveryMs
         || world.Raft.UnderWay.Any(static command => command is TouchMember or ReportTask)
             ? null
             : this with { Confirming = (LastReport(world), world.NowMs) };
@@ -127,8 +131,10 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     internal ReportTask? Report(NodeView view)
     {
         if (!IsOpen) return null;
-        (TaskState state, string reason) = Failure is { } failure ? (TaskState.Failed, failure.Reason) : Progress(view);
-        return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason) : null;
+        (TaskState state, string reason, TaskResult result) = Failure is { } failure ? (TaskState.Failed, failure.Reason, default)
+            : Task.Kind >= TaskKind.PrepareUpgrade ? UpgradeProgress.Of(Task, SinceMs, view)
+            : WithoutResult(Progress(view));
+        return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason, result) : null;
     }
 
     /// <summary>The problem of a re-clone that failed recently, or null. A prompt refusal is in the response to the request.</summary>
@@ -144,6 +150,10 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         TaskKind.Reclone or TaskKind.RecloneFromLeader => NodeRequest.Reinitialize,
         _ => NodeRequest.None,
     };
+
+    private bool StopsServer => Request != NodeRequest.None || Task.Kind is TaskKind.StopPrimary or TaskKind.StepDown;
+
+    private static (TaskState, string, TaskResult) WithoutResult((TaskState State, string Reason) progress) => (progress.State, progress.Reason, default);
 
     private static long LastReport(NodeObservation world) => world.State.Members.GetValueOrDefault(world.Self)?.LastTouchIndex ?? 0;
 

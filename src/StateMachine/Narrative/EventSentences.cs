@@ -34,6 +34,10 @@ public static class EventSentences
                 + $"at {e.ShutdownLsn}",
         FollowingEnded e => $"the promotion of the standby cluster started on {e.Leader} (epoch {e.Epoch})",
         StandbyLeaderFollowed { Promotion: var p } => $"{p.Node} became standby leader on timeline {p.Timeline}",
+        UpgradeCommitted e => $"the upgrade from PostgreSQL {e.From} to {e.To} was committed, with the new system identifier {e.SystemIdentifier}"
+            + (e.Reserve is { } reserve ? $"; {reserve} is the reserve" : ""),
+        UpgradeRolledBack e => $"the cluster was rolled back to PostgreSQL {e.Major}, and continues with the data of {e.Reserve}",
+        UpgradeFinished e => $"the upgrade was finished on PostgreSQL {e.Major}; the members delete the data of the other version",
         ClientsHeld e => $"{e.Node} began to pause clients in {(e.Poolers.Length == 1 ? "the pooler" : "the poolers")} "
             + $"{string.Join(", ", e.Poolers)} before stopping PostgreSQL",
         ClientsResumed e => $"{e.Node} resumed the paused pooler clients",

@@ -66,6 +66,9 @@ internal sealed class StoryContext
     /// <summary>The pending request of an operator.</summary>
     public EventRecord? Request { get; private set; }
 
+    /// <summary>The latest major upgrade and its Raft log index, or null.</summary>
+    public (UpgradeCommitted Event, long Index)? Upgrade { get; private set; }
+
     /// <summary>How the last primary was lost; null while there is one.</summary>
     public PrimaryLoss? PrimaryLost { get; private set; }
 
@@ -129,6 +132,9 @@ internal sealed class StoryContext
                 break;
             case StandbyLeaderFollowed:
                 (PrimaryLost, Holder) = (null, HolderRole.StandbyLeader);
+                break;
+            case UpgradeCommitted e:
+                Upgrade = (e, record.Index);
                 break;
             case ClusterWiped:
                 (PrimaryLost, Request) = (null, null);

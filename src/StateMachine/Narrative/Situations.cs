@@ -31,6 +31,8 @@ public static class Situations
                 (SituationKind.Initializing, $"{claim.Node} is bootstrapping the cluster; the other members will then clone from {claim.Node}"),
             _ => WhenUninitialized(state, events, reasons),
         };
+        if (state is { Vacancy: not null, Upgrade.KeptReserve: { } reserve })
+            reasons.Add($"if no upgraded member can take over, 'patroni-raft upgrade rollback' promotes the reserve {reserve}, and loses the writes since the upgrade");
         if (state.Leadership is not Led)
             foreach (Member member in state.Members.Values) AddProblems(member, reasons);
         return new(kind, text, reasons.ToImmutable()) { Failover = failover };
@@ -119,6 +121,7 @@ public static class Situations
     {
         if (!state.Members.TryGetValue(led.Lease.Holder, out Member? holder)) return;
         if (holder.Presence == MemberPresence.Silent) reasons.Add($"{holder.Name} stopped reporting");
+        else if (state.HoldsPrimary) reasons.Add($"operation {state.Operation!.Id} ({state.Operation.Kind}) keeps PostgreSQL on {holder.Name} stopped");
         else if (holder.Report.State != PostgresState.Running)
         {
             string limit = EventSentences.Seconds(state.Settings.PrimaryStartTimeoutMs);

@@ -15,6 +15,8 @@ internal sealed class StoryBuilder
     private readonly PrimaryLoss? primaryLost;
     private readonly EventRecord? fenceRecord;
     private readonly bool wasFencedBefore;
+    private readonly UpgradeCommitted? upgrade;
+    private UpgradeRolledBack? rollback;
     private VacancyOpened? opening;
     private long openedMs;
     private long? firstStandMs;
@@ -47,6 +49,7 @@ internal sealed class StoryBuilder
         }
         if (first.Event is VacancyOpened { Reason: VacancyReason.Switchover or VacancyReason.Failover } or VacancyOpened { Candidate: not null })
             request = before.Request;
+        upgrade = before.Upgrade is { } committed && committed.Index == first.Index ? committed.Event : null;
         primaryLost = first.Event is VacancyOpened vacancy ? before.LossAfter(first, vacancy) : before.PrimaryLost;
         if (first.Event is VacancyOpened opened) Open(before, first, opened);
         else Add(first);
@@ -132,6 +135,10 @@ internal sealed class StoryBuilder
             case PeerRemoved e:
                 followers.Remove(e.Node);
                 if (e.Node == Former) (formerRemoved, formerMs) = (true, record.UnixMs);
+                Tell(record);
+                break;
+            case UpgradeRolledBack e:
+                rollback = e;
                 Tell(record);
                 break;
             case GenerationRaised:
@@ -221,7 +228,8 @@ internal sealed class StoryBuilder
                 ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."
                 : IsAfterNewGroup ? "The time without a primary may exclude the outage before the Raft group was re-created."
                 : null,
-            Loss = StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection, promotion), discarded),
+            Loss = StoryLoss.OfVersionChange(upgrade, rollback)
+                ?? StoryLoss.With(StoryLoss.Of(primaryLost, elected, primaryLost?.Opening == opening ? Fence : null, dataAtElection, promotion), discarded),
             Discarded = [.. discarded],
             Fenced = Fence,
             Former = Former is { } former ? Fate(former) : null,
@@ -247,6 +255,8 @@ internal sealed class StoryBuilder
         string who = to is { } winner ? winner.ToString() : "no member";
         string text = (opening?.Reason, Former) switch
         {
+            _ when upgrade is not null => $"{who} stayed the leader in the upgrade from PostgreSQL {upgrade.From} to {upgrade.To}",
+            _ when rollback is not null => $"an operator rolled the cluster back to PostgreSQL {rollback.Major}, and {who} took over",
             (null, _) when elected is { Vacancy.Index: 0 } => $"{who} became the first leader of the new cluster",
             (null, _) => $"{who} was elected; the event log no longer contains the cause",
             (VacancyReason.Adopted, _) => $"existing data was adopted, and {who} was elected leader",

@@ -100,6 +100,12 @@ internal static class StoryLoss
             : $"Possible data loss: {atRisk} may be missing{because}.{unknown} {positions}");
     }
 
+    /// <summary>The verdict on a major upgrade or its rollback, across which WAL positions cannot be compared; null for any other change.</summary>
+    public static LossVerdict? OfVersionChange(UpgradeCommitted? upgrade, UpgradeRolledBack? rollback) =>
+        rollback is not null ? Nothing(LossKind.Known, $"Data loss: the rollback gave up every write since the upgrade at {TimeText.Utc(rollback.UpgradedUnixMs)}.")
+        : upgrade is not null ? Nothing(LossKind.Nothing, "No data loss: the primary stopped cleanly before pg_upgrade.")
+        : null;
+
     /// <summary>
     /// Adds what members found in the WAL that they gave up. Discarded commits turn a possible loss into a known one, and disprove that nothing was lost. In
     /// synchronous mode they are commits that had not been acknowledged yet.

@@ -14,6 +14,7 @@ using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Upgrades;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;
@@ -50,6 +51,7 @@ public sealed partial class NodeCore
         (ImmutableArray<Effect> effects, bool adopts) = PostDecided(outbox, view, decision.Effects);
         if (!isRefused) effects = KeepTask(outbox, seen, view, decision, effects);
         if (hasPostgres && !isRefused) effects = KeepSynchronous(outbox, seen, view, decision, effects);
+        if (hasPostgres && UpgradeJobs.Due(view) is var job && job != seen.Upgrade.Running) effects = effects.Add(new RunUpgradeJob(job));
         if (hasPostgres && ClientRules.Due(view) is { IsEmpty: false } waiting) effects = effects.Add(new ResumePoolers(view.State.HeldClients!, waiting));
         if (!isRefused && view.Observed.Fencing.Fenced is { } told && view.State.RecordsFence(self, told.AtUnixMs))
             effects = effects.Add(new ForgetFence(told));
@@ -142,6 +144,7 @@ public sealed partial class NodeCore
             outbox.Post(report);
         // The refusal of a task goes to the log. The driver would apply it to a direct request.
         if (view.RequestedBy is not null) effects = effects.RemoveAll(static effect => effect is RefuseRequest);
+        effects = effects.RemoveAll(static effect => effect is FailTask);
         return beside is null || effects.Contains(beside) ? effects : effects.Add(beside);
     }
 

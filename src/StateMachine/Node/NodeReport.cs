@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Upgrades;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Node;
@@ -32,7 +33,7 @@ internal static class NodeReport
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
             [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
-                Watchdog(world), known.Wait?.Problem(world)]);
+                UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world)]);
         return world.Report with
         {
             Host = place.Host,
@@ -122,6 +123,7 @@ internal static class NodeReport
         {
             PresentData { ShutDownCleanly: true } => PostgresState.Stopped,
             PresentData when known.Actions.Last is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
+            UnusableData when world.Upgrade.Stage >= UpgradeStage.Converting => PostgresState.Stopped,
             // In pause people start and stop it as they like, and by which signal is their business.
             PresentData when world.State.Settings.Pause => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.

@@ -74,6 +74,6 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
     {
         long lookedMs = View.Observed.Postgres.LookedMs;
         return View.SeenBeforeVacancy || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
-            || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify } && View.NowMs - lookedMs >= OperationRules.LookMs);
+            || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify or TaskKind.FetchManifest } && View.NowMs - lookedMs >= OperationRules.LookMs);
     }
 }

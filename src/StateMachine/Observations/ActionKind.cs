@@ -27,4 +27,8 @@ public enum ActionKind
     CopySlots,
     /// <summary>Give the data a new incarnation.</summary>
     RenewIncarnation,
+    /// <summary>pg_upgrade.</summary>
+    Upgrade,
+    /// <summary>Bring the directories in line with the major version in effect.</summary>
+    ChangeVersion,
 }

@@ -53,6 +53,8 @@ public sealed record NodeObservation : NodeInput
     public SlotsObservation Slots { get; init; } = new();
     /// <inheritdoc cref="RemoteObservation"/>
     public RemoteObservation Remote { get; init; } = new();
+    /// <inheritdoc cref="UpgradeObservation"/>
+    public UpgradeObservation Upgrade { get; init; } = UpgradeObservation.None;
 
     /// <summary>Whether nothing may be begun by what <see cref="Server"/> and <see cref="Data"/> say.</summary>
     public bool IsBusy => Action.Running is not null || Action.IsOutdated;

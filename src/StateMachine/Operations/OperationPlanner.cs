@@ -36,6 +36,9 @@ public abstract record OperationPlan
         /// <summary>A command that is applied together with the first step, or null.</summary>
         public Command? With { get; init; }
 
+        /// <summary>The parameters with the planner's choices filled in; null keeps those of the request.</summary>
+        public string? Parameters { get; init; }
+
         /// <summary>Whether <see cref="First"/> extends the running operation instead of starting another.</summary>
         public bool Joins { get; init; }
     }

@@ -13,6 +13,10 @@ internal static class OperationRegistry
         new RestorePlanner(),
         new DemotionPlanner(),
         new PromotionPlanner(),
+        new UpgradePlanner(onlyChecks: true),
+        new UpgradePlanner(onlyChecks: false),
+        new UpgradeRollbackPlanner(),
+        new UpgradeFinishPlanner(),
     ];
 }
 
@@ -29,4 +33,7 @@ internal static class OperationRegistry
 [JsonSerializable(typeof(RestoreReplicasParameters))]
 [JsonSerializable(typeof(DemotionParameters))]
 [JsonSerializable(typeof(PromotionParameters))]
+[JsonSerializable(typeof(UpgradeParameters))]
+[JsonSerializable(typeof(UpgradeRollbackParameters))]
+[JsonSerializable(typeof(UpgradeFinishParameters))]
 public sealed partial class OperationParameters : JsonSerializerContext;

@@ -33,7 +33,7 @@ public static class OperationRules
         if (running is not null && !planner.IsUrgent && PlannerOf(running.Kind)?.YieldsTo(kind, running) != true)
             return Refuse(OutcomeCode.RequestConflict, Why.OperationRuns.Of(running.Id, running.Kind).Sentence);
         if (plan is not OperationPlan.Ready ready) return (plan, null);
-        var start = new StartOperation(kind, parameters, ready.First, running?.Version ?? 0, ready.With);
+        var start = new StartOperation(kind, ready.Parameters ?? parameters, ready.First, running?.Version ?? 0, ready.With);
         return Rehearse(state, start) is { IsAccepted: false } refusal ? Refuse(refusal.Code, refusal.Reason) : (plan, start);
     }
 

@@ -140,7 +140,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         if (parameters.PgVersion is not { } text) return null;
         if (ServerVersionText.Explain(text, out int version) is { } problem) return Invalid(problem);
         int major = input.State.Members.Values.Select(static member => member.Report.ServerVersion).DefaultIfEmpty().Max() / 10_000;
-        return major > 0 && version / 10_000 > major ? Invalid($"a restart cannot upgrade PostgreSQL {major} to {text}; see docs/upgrades.md") : null;
+        return major > 0 && version / 10_000 > major ? Invalid($"a restart cannot upgrade PostgreSQL {major} to {text}; use 'patroni-raft upgrade'") : null;
     }
 
     private static string? WhyNotNow(ClusterState state)

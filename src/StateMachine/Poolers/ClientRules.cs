@@ -29,7 +29,7 @@ public static class ClientRules
     public static IEnumerable<ReportResumed> News(NodeView view) => view.State.HeldClients is { } hold ? News(view, hold) : [];
 
     /// <summary>Whether the time is over for which clients wait at most.</summary>
-    public static bool IsOverdue(NodeView view) => view.NowMs - view.Memory.Clients.HeldAtMs >= view.Traits.ResumeTimeoutMs;
+    public static bool IsOverdue(NodeView view) => view.NowMs >= DeadlineMs(view);
 
     /// <summary>When <see cref="Due(NodeView)"/> may have another answer although nothing happens, CLOCK_BOOTTIME milliseconds; null when it will not.</summary>
     public static long? NextMs(NodeView view) => view.State.HeldClients is null
@@ -38,7 +38,10 @@ public static class ClientRules
         ? null
         : view.Memory.Clients.OverAtMs is { } over && over + OthersWaitMs > view.NowMs
             ? over + OthersWaitMs
-            : view.Memory.Clients.HeldAtMs + view.Traits.ResumeTimeoutMs;
+            : DeadlineMs(view);
+
+    private static long DeadlineMs(NodeView view) =>
+        view.Memory.Clients.HeldAtMs + Math.Max(view.Traits.ResumeTimeoutMs, view.State.HoldsPrimary ? view.State.Settings.TtlMs : 0);
 
     internal static ImmutableArray<string> Due(NodeView view, ClientHold hold) =>
         [.. hold.Poolers.Where(pooler => view.Traits.Poolers.Contains(pooler) && !view.Observed.Poolers.HasResumed(hold, pooler))];

@@ -101,7 +101,8 @@ internal static class LeaderDecisions
                 new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} did not stop cleanly: {view.Memory.Actions.Last.Reason}")),
                 new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
         }
-        bool stoppedHere = view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop && stop.Context == ActionContexts.ContextOf(view.State);
+        bool stoppedHere = view.Memory.Actions.Last is { Kind: ActionKind.Stop or ActionKind.ChangeVersion, Succeeded: true } stop
+            && stop.Context == ActionContexts.ContextOf(view.State);
         if (view.State.Settings.Pause && !stoppedHere) return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped unexpectedly and primary_start_timeout is 0, so another member takes over");

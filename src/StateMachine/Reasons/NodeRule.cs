@@ -70,6 +70,8 @@ public sealed class NodeRule
     internal static readonly NodeRule RejoinWaitCheckpoint = new("rejoin.wait-checkpoint", RuleKind.Trouble);
     internal static readonly NodeRule ResumeHolderUnreachable = new("resume.holder-unreachable", RuleKind.Trouble);
     internal static readonly NodeRule RevertedFence = new("reverted.fence", RuleKind.Trouble);
+    internal static readonly NodeRule UpgradeReserve = new("upgrade.reserve", RuleKind.Trouble);
+    internal static readonly NodeRule UpgradeSwitchFailed = new("upgrade.switch-failed", RuleKind.Trouble);
     internal static readonly NodeRule StallFence = new("stall.fence", RuleKind.Trouble);
     internal static readonly NodeRule StallRestart = new("stall.restart", RuleKind.Trouble);
     internal static readonly NodeRule StallShutdown = new("stall.shutdown", RuleKind.Trouble);
@@ -223,6 +225,11 @@ public sealed class NodeRule
     internal static readonly NodeRule SwitchoverStop = new("switchover.stop", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverStopFailed = new("switchover.stop-failed", RuleKind.Routine);
     internal static readonly NodeRule SyncLeave = new("sync.leave", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeCancel = new("upgrade.cancel", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeConvert = new("upgrade.convert", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeHold = new("upgrade.hold", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeStop = new("upgrade.stop", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeSwitch = new("upgrade.switch", RuleKind.Routine);
     internal static readonly NodeRule WitnessSteady = new("witness.steady", RuleKind.Routine);
 
     private NodeRule(string id, RuleKind kind)

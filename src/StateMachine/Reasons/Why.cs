@@ -292,6 +292,7 @@ internal static class Why
     public static readonly With<int> OperationTooLarge = new("operation.too-large", "The parameters of an operation may have at most {0} characters.");
     public static readonly Plain OperationNotEnded = new("operation.not-ended", "An operation cannot end with the status 'running'.");
     public static readonly With<NodeName, long> NoTask = new("operation.no-task", "The task {1} of {0} is over, or its state is already recorded.");
+    public static readonly With<long> NoOpenUpgrade = new("upgrade.not-open", "The upgrade of operation {0} is not in a state that allows this step.");
 
     /// <summary>The sentence of every code.</summary>
     public static IReadOnlyDictionary<string, string> Sentences => sentences;

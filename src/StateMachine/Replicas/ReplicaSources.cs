@@ -46,7 +46,8 @@ public static class ReplicaSources
         new(source)
         {
             Mark = FollowMark.Of(led.Promotion, view.State), FromReplica = source != led.Lease.Holder,
-            BaseBackupOnly = view.Request.CloneFromLeader
+            // During a major upgrade, the backups and the backup tool's paths may belong to the other version.
+            BaseBackupOnly = view.Request.CloneFromLeader || view.State.Upgrade is { IsFinished: false } || view.Observed.Upgrade.AwaitsHook,
         };
 
     /// <summary>

@@ -66,6 +66,9 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(OperationStarted), "operation_started")]
 [JsonDerivedType(typeof(OperationAdvanced), "operation_advanced")]
 [JsonDerivedType(typeof(OperationEnded), "operation_ended")]
+[JsonDerivedType(typeof(UpgradeCommitted), "upgrade_committed")]
+[JsonDerivedType(typeof(UpgradeRolledBack), "upgrade_rolled_back")]
+[JsonDerivedType(typeof(UpgradeFinished), "upgrade_finished")]
 public abstract record ClusterEvent;
 
 /// <summary>A node claimed the right to create the cluster.</summary>

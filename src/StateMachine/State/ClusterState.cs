@@ -81,6 +81,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<Operation>? Operations { get; init; }
 
+    /// <summary>The latest committed major upgrade. Null before the first, and left out of snapshots then, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public MajorUpgrade? Upgrade { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>
@@ -100,6 +104,9 @@ public sealed record ClusterState
 
     /// <summary>The running operation, or null.</summary>
     [JsonIgnore] public Operation? Operation => Operations is [.., { Status: OperationStatus.Running } running] ? running : null;
+
+    /// <summary>Whether the running operation keeps the primary stopped, or is about to.</summary>
+    [JsonIgnore] public bool HoldsPrimary => Operation?.Step.Tasks.Any(static task => task.HoldsPrimary) == true;
 
     /// <summary>The open election, or null.</summary>
     [JsonIgnore] public Vacancy? Vacancy => (Leadership as Vacant)?.Vacancy;
@@ -134,8 +141,8 @@ public sealed record ClusterState
     /// <summary>Whether the running operation keeps clients and synchronous commits away from a replica.</summary>
     public bool IsDrained(NodeName node) => Operation?.Step is { Drains: true } step && step.Node == node && Leader != node;
 
-    /// <summary>Whether a switchover, or an operation's restart of the primary, is requested under that Raft log index.</summary>
-    public bool InterruptsPrimary(long requestIndex) => Handover?.RequestIndex == requestIndex
+    /// <summary>Whether a switchover, or an operation's restart or stop of the primary, is requested under that Raft log index.</summary>
+    public bool InterruptsPrimary(long requestIndex) => Handover?.RequestIndex == requestIndex || (Operation?.Id == requestIndex && HoldsPrimary)
         || Operation?.Step.Tasks.Any(task => task is { Kind: TaskKind.RestartLeader, IsOpen: true } && task.Index == requestIndex) == true;
 
     /// <summary>Whether a node is registered as a non-voter.</summary>

@@ -85,7 +85,7 @@ public sealed record MemberTask(NodeName Node, TaskKind Kind)
     /// <summary>The Raft log index that added the task, which identifies it; 0 in a command that adds it.</summary>
     public long Index { get; init; }
 
-    /// <summary>For <see cref="TaskKind.Verify"/>: the WAL position that a standby must have replayed.</summary>
+    /// <summary>The WAL position that a standby must have replayed. In an upgrade, the primary's shutdown checkpoint.</summary>
     public Lsn Position { get; init; }
 
     /// <summary>For a re-clone: the data to replace. Data of another incarnation is never removed.</summary>
@@ -97,8 +97,15 @@ public sealed record MemberTask(NodeName Node, TaskKind Kind)
     /// <summary>What the member has reported about the task.</summary>
     public TaskState State { get; init; }
 
-    /// <summary>Why the task failed; empty otherwise.</summary>
+    /// <summary>Why the task failed. After a success, findings for the operator, one per line.</summary>
     public string Reason { get; init; } = "";
+
+    /// <summary>The data that a task of an upgrade left behind.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public TaskResult Result { get; init; }
+
+    /// <summary>Whether the member's PostgreSQL stays stopped as long as the step has this task.</summary>
+    [JsonIgnore] public bool HoldsPrimary => Kind is TaskKind.StopPrimary or TaskKind.RunUpgrade or TaskKind.StepDown;
 
     /// <summary>Whether the member has not finished it.</summary>
     [JsonIgnore] public bool IsOpen => State is TaskState.Pending or TaskState.Begun;
@@ -106,6 +113,12 @@ public sealed record MemberTask(NodeName Node, TaskKind Kind)
     /// <summary>Whether it replaces the member's data.</summary>
     [JsonIgnore] public bool Reclones => Kind is TaskKind.Reclone or TaskKind.RecloneFromLeader;
 }
+
+/// <summary>Identifies a data directory and the end of its WAL.</summary>
+/// <param name="Position">The last checkpoint, or a standby's replay position.</param>
+/// <param name="SystemIdentifier">The system identifier.</param>
+/// <param name="Incarnation">The incarnation.</param>
+public readonly record struct TaskResult(Lsn Position, ulong SystemIdentifier, Incarnation Incarnation);
 
 /// <summary>Kinds of tasks. The numbers are part of the wire format.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<TaskKind>))]
@@ -123,6 +136,20 @@ public enum TaskKind
     RecloneFromLeader,
     /// <summary>Fail if the remote primary of a standby cluster accepts writes.</summary>
     CheckRemote,
+    /// <summary>Check that the member can run a new major version.</summary>
+    PrepareUpgrade,
+    /// <summary>Stop the primary cleanly, while the poolers hold their clients.</summary>
+    StopPrimary,
+    /// <summary>Run pg_upgrade on the stopped primary.</summary>
+    RunUpgrade,
+    /// <summary>Replay the shutdown checkpoint, and copy the primary's manifest.</summary>
+    FetchManifest,
+    /// <summary>Run the major version in effect, and stream.</summary>
+    ChangeVersion,
+    /// <summary>As <see cref="ChangeVersion"/>, and rebuild the statistics.</summary>
+    Analyze,
+    /// <summary>Stop the primary and release the lease.</summary>
+    StepDown,
 }
 
 /// <summary>The states of a task. The numbers are part of the wire format.</summary>

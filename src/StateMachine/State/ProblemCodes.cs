@@ -61,6 +61,8 @@ public static class ProblemCodes
     public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>
     public const string Unclassified = "unclassified";
+    /// <summary>After a change of the major version, the member does not use the WAL archive yet.</summary>
+    public const string UpgradeHook = "upgrade.hook";
     /// <summary>A change of <c>raft.voter</c> cannot take effect yet.</summary>
     public const string VotePending = "vote.pending";
     /// <summary>A wait that the node cannot end by itself takes too long.</summary>

@@ -25,6 +25,9 @@ public static class SyncKeeper
     /// <summary>The pause after a change of the names that failed.</summary>
     internal const long RetryMs = 1_000;
 
+    /// <summary>How long after the commit of a major upgrade the set waits for its standbys.</summary>
+    private const long UpgradeMs = 15_000;
+
     /// <summary>Whether the log keeps the set by the rules of this program.</summary>
     public static bool IsManaged(ClusterState state) => state.FeatureLevel >= FeatureLevels.SynchronousLevel;
 
@@ -140,6 +143,9 @@ public static class SyncKeeper
 
         if (view.Memory.Sync.Ordered is { Names: null }) return new(null, null, view.Memory.Sync.Progress);
         ImmutableArray<SyncMember> wanted = SyncPolicy.Choose(view, server, view.Memory.Sync.AbsentSince);
+        // After a major upgrade the standbys start later than the primary. Commits wait for them briefly, instead of going on alone.
+        if (wanted.IsEmpty && !sync.Standbys.IsEmpty && view.State.Upgrade is { } upgrade && Math.Abs(view.UnixNowMs - upgrade.UnixMs) < UpgradeMs)
+            return new(null, null, view.Memory.Sync.Progress with { IsMoving = true });
         // Names on their way count as set and not proven: what cannot wait for their proof is done meanwhile.
         SyncNames? ordered = view.Memory.Sync.Ordered?.Names, known = ordered
             ?? (names.IsManaged ? SyncNames.Parse(names.InForce, view.State.Members.Keys) : null);

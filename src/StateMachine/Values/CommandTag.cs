@@ -21,4 +21,5 @@ internal enum CommandTag : byte
     // Kinds of feature level 7.
     TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal, RegisterPeerWithVote,
     StartOperation, AdvanceOperation, EndOperation, ReportTask,
+    CommitUpgrade, RollBackUpgrade, FinishUpgrade,
 }

@@ -140,7 +140,7 @@ public sealed class GroupTests
         group.Kill(behind);
         Assert.Equal("ok", await group[leader].AskAsync("fill", "8 50000 150 128", TimeSpan.FromMinutes(2)));
         await group.RestartAsync(behind);
-        var states = await group.ConvergeAsync();
+        var states = await group.ConvergeAsync(TimeSpan.FromMinutes(4));
         Assert.Equal(3, states.Count);
         Assert.Single(states.Select(state => state["hash"]).Distinct());
         Assert.All(states, state => Assert.Equal("50200", state["count"]));

@@ -236,6 +236,8 @@ public sealed class HandshakeGateTests
 
         public void Invite() => throw new NotSupportedException();
 
+        public byte[] ReadFile(long number, long offset) => throw new NotSupportedException();
+
         public void Move(string transport) => throw new NotSupportedException();
 
         public (long Index, ReadOnlyMemory<byte> Content) ReadSnapshot() => throw new NotSupportedException();

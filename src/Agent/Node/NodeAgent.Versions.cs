@@ -1,0 +1,55 @@
+using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <content>
+/// After a change of the major version, the guard, the locks and all knowledge of the instance belong to other directories. The agent
+/// then makes them again, as at its start. The Raft node and the API keep running.
+/// </content>
+public sealed partial class NodeAgent : IDriver
+{
+    private const long ActionEndMs = 5;
+    private readonly TaskCompletionSource looksEnded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private bool isAttached = true;
+
+    long? IDriver.Turn()
+    {
+        if (!upgrades.HasSwitched) return driver.Turn();
+        if (parts.Actions.Running is not null) return BootClock.NowMs + ActionEndMs;
+        if (isAttached)
+        {
+            isAttached = false;
+            parts.Owner.End(isStopped: false);
+            parts.Watchdog.Disable();
+            parts.Guard.End(EndLimit);
+            parts.Alone.Release();
+            parts.DisposeAsync().AsTask().GetAwaiter().GetResult();
+            parts = new(Voter, guardCommand, upgrades, () => driver.State.Lease.Keeper.Held) { Requests = parts.Requests };
+            driver = new(parts, Voter, ended, driver.Snapshot);
+        }
+        if (Attach() is { } problem) throw new IOException(problem);
+        (isAttached, upgrades.HasSwitched) = (true, false);
+        return driver.Turn();
+    }
+
+    void IDriver.Interrupted() => driver.Interrupted();
+
+    /// <summary>Takes the data directory, and starts the guard and the observation. Returns why that is impossible, or null.</summary>
+    private string? Attach()
+    {
+        NodeParts own = parts;
+        // Before the lease file is read and the guard is spoken to: both may be those of another agent's primary.
+        if ((own.Guard.Prepare() ?? own.Alone.Take()) is { } problem) return problem;
+        if (StateDirectory.Prepare(own.Instance.Settings.StateDirectory) is { } open) LogOpen(own.Log, open);
+        if (own.Fencing.Inherit() is { } left) driver.Inherit(left);
+        own.Guard.Start();
+        own.Owner.Start();
+        _ = Task.Run(() => own.Looks.RunAsync(() => own.Actions.Number, own.Ending)).ContinueWith(looks =>
+        {
+            if (Voter.Ending.IsCancellationRequested || !own.Ending.IsCancellationRequested) looksEnded.TrySetFromTask(looks);
+        }, TaskScheduler.Default);
+        return null;
+    }
+}

@@ -1,0 +1,202 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
+using Patroni.Raft.Postgres.Upgrades;
+using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Agent.Node;
+
+/// <summary>Runs the jobs of a major upgrade that the core orders, and keeps the node's <see cref="UpgradeRecord"/>. It outlives a change of version.</summary>
+internal sealed partial class UpgradeManager
+{
+    private readonly Voter voter;
+    private readonly ILogger log;
+    private readonly Lock gate = new();
+    private volatile UpgradeRecord record;
+    private ImmutableDictionary<UpgradeOrder, UpgradeOutcome> outcomes = ImmutableDictionary<UpgradeOrder, UpgradeOutcome>.Empty;
+    private volatile Job? running;
+    private volatile bool hasSwitched;
+
+    /// <param name="voter">The node.</param>
+    /// <param name="instance">The instance of the version in effect.</param>
+    public UpgradeManager(Voter voter, Func<LocalInstance> instance)
+    {
+        (this.voter, log) = (voter, voter.Loggers.CreateLogger<UpgradeManager>());
+        record = voter.Configuration.Current.Postgresql!.Upgrade;
+        voter.Raft.SharedFile = id => record is { Stage: UpgradeStage.Converted } own && own.Id == id ? new UpgradeLayout(instance().Settings).ManifestFile : null;
+    }
+
+    /// <summary>Whether the paths or the programs have changed, so that everything that serves the instance must be made again.</summary>
+    public bool HasSwitched { get => hasSwitched; set => hasSwitched = value; }
+
+    /// <summary>What the core sees.</summary>
+    /// <param name="major">The version of the programs in use, or 0.</param>
+    public UpgradeObservation Observe(int major)
+    {
+        // In this order: a job that is no longer seen to run has stored its outcome and its record.
+        UpgradeOrder? order = running?.Order;
+        (ImmutableDictionary<UpgradeOrder, UpgradeOutcome> ended, UpgradeRecord own) = (Volatile.Read(ref outcomes), record);
+        return new()
+        {
+            Major = major,
+            Id = own.Id,
+            Stage = own.Stage,
+            Converted = new(new(own.NewCheckpoint), own.NewSystem, default),
+            AwaitsHook = own.AwaitedHook is not null,
+            HasOldData = !own.OldDirectories.IsEmpty,
+            Running = order,
+            Outcomes = ended,
+        };
+    }
+
+    /// <summary>Starts a job in the background, or cancels another one first. The core repeats its order until the job runs.</summary>
+    public void Keep(UpgradeOrder? order, LocalInstance instance, ClusterState state)
+    {
+        if (running is { } other)
+        {
+            if (other.Order != order) _ = other.Cancellation.CancelAsync();
+            return;
+        }
+        if (order is null) return;
+        Job job = running = new(order, new());
+        _ = Task.Run(async () =>
+        {
+            using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(job.Cancellation.Token, voter.Ending);
+            if ((await RunAsync(order, instance, state, cancellation.Token)).Failure is { } failure && !cancellation.IsCancellationRequested)
+                LogFailed(NameText.Words(order.Job), failure);
+            running = null;
+            voter.Mailbox.Wake();
+        });
+    }
+
+    /// <summary>Runs a job to its end, and remembers the outcome unless the job was cancelled.</summary>
+    public async Task<ActionOutcome> RunAsync(UpgradeOrder order, LocalInstance instance, ClusterState state, CancellationToken cancellation)
+    {
+        string findings = "";
+        ActionOutcome outcome = await ActionOutcome.OfAsync(async () =>
+        {
+            findings = await DispatchAsync(order, instance, state, cancellation);
+            return ActionOutcome.Ok;
+        });
+        if (outcome.Failure is not null && cancellation.IsCancellationRequested) return new("the operation was cancelled");
+        ImmutableInterlocked.Update(ref outcomes, known => known.SetItem(order, new(outcome.Failure is null, outcome.Failure ?? findings, BootClock.NowMs)));
+        if (findings.Length > 0) LogFindings(findings.ReplaceLineEndings("; "));
+        return outcome;
+    }
+
+    private async Task<string> DispatchAsync(UpgradeOrder order, LocalInstance instance, ClusterState state, CancellationToken cancellation)
+    {
+        var layout = new UpgradeLayout(instance.Settings);
+        UpgradeParameters? asked = UpgradeParameters.Of(state.Operation);
+        switch (order.Job)
+        {
+            case UpgradeJob.Prepare:
+                await DiscardAsync(layout, state);
+                var check = new UpgradeCheck(layout, asked!.From, asked.To);
+                check.CheckPaths();
+                Store(own => own with { Id = order.Id, Stage = UpgradeStage.Prepared, To = asked.To });
+                return await check.RunAsync(asked.BinDir, state.Settings, cancellation);
+            case UpgradeJob.Convert:
+                PgUpgrade tool = await PgUpgrade.OfAsync(layout, asked!.From, asked.To, asked.BinDir, cancellation);
+                Store(static own => own with { Stage = UpgradeStage.Converting });
+                ControlData made = await tool.ConvertAsync(state.Operation!.Step.Tasks[0].Position, state.Settings.PermanentSlots, cancellation);
+                Store(own => own with { Stage = UpgradeStage.Converted, NewSystem = made.SystemIdentifier, NewCheckpoint = made.CheckpointLocation.Value });
+                return "";
+            case UpgradeJob.Fetch:
+                await FetchAsync(order.Id, layout, state, cancellation);
+                return "";
+            case UpgradeJob.Discard:
+                await DiscardAsync(layout, state);
+                return "";
+            case UpgradeJob.Switch:
+                return await SwitchAsync(layout, instance, state, cancellation);
+            case UpgradeJob.Hook:
+                await UpgradeFollowUp.RunHookAsync(instance.Settings, record.AwaitedHook!, !SignalFiles.HasStandby(instance.Settings.DataDir), cancellation);
+                voter.Configuration.Apply(Store(static own => own with { AwaitedHook = null }));
+                voter.Mailbox.Put(new ConfigStale());
+                return "";
+            case UpgradeJob.Analyze:
+                return await UpgradeFollowUp.AnalyzeAsync(instance.Settings, state.Upgrade!.Major, cancellation);
+            default:
+                UpgradeFollowUp.RemoveOld(layout, record, cancellation);
+                Store(static own => own with { OldDirectories = [] });
+                return "";
+        }
+    }
+
+    private async Task FetchAsync(long id, UpgradeLayout layout, ClusterState state, CancellationToken cancellation)
+    {
+        if (record.Id != id || record.Stage == UpgradeStage.None) throw new IOException("the member did not take part in the checks");
+        if (record.Stage == UpgradeStage.Fetched) return;
+        MemberTask converted = state.Operation!.Step.Tasks[0];
+        await using (FileStream manifest = File.Create(layout.ManifestFile))
+        {
+            await voter.Raft.CopySharedFileAsync(state.Peers[converted.Node].RaftAddress, id, manifest, cancellation);
+            DurableFile.Flush(manifest);
+            LogFetched(manifest.Length, converted.Node.Value);
+        }
+        DurableFile.FsyncDirectory(Path.GetDirectoryName(layout.ManifestFile)!);
+        UpgradeManifest.Verify(layout.ManifestFile, converted.Result.SystemIdentifier);
+        Store(static own => own with { Stage = UpgradeStage.Fetched });
+    }
+
+    private async Task DiscardAsync(UpgradeLayout layout, ClusterState state)
+    {
+        if (record.Stage == UpgradeStage.None) return;
+        await PgUpgrade.DiscardAsync(layout, record);
+        // The member never left the old version, but the new version's hook may have changed the archive that all members share.
+        if (state.Upgrade is { IsRolledBack: true } upgrade && upgrade.Id == record.Id && layout.Old.PostUpgrade is not null)
+            Adopt(record.WithoutWork() with { AwaitedHook = new(upgrade.To, upgrade.From, layout.Old.DataDir) });
+        else Store(static own => own.WithoutWork());
+    }
+
+    private async Task<string> SwitchAsync(UpgradeLayout layout, LocalInstance instance, ClusterState state, CancellationToken cancellation)
+    {
+        if (instance.Controller.VerifyStopped() is null) throw new IOException("PostgreSQL is still running");
+        string source = "";
+        if (record.Stage != UpgradeStage.Switching)
+        {
+            (UpgradeRecord planned, source) = await new VersionSwitch(layout, record, state).PlanAsync(cancellation);
+            Store(_ => planned);
+        }
+        Adopt(VersionSwitch.Complete(record, layout));
+        return source;
+    }
+
+    private void Adopt(UpgradeRecord next)
+    {
+        Store(_ => next);
+        hasSwitched = true;
+        voter.Configuration.Apply(next);
+    }
+
+    private UpgradeRecord Store(Func<UpgradeRecord, UpgradeRecord> change)
+    {
+        lock (gate)
+        {
+            NodeConfiguration node = voter.Configuration.Current;
+            UpgradeRecord next = change(record);
+            next.Write(node.Raft.DataDirectory, node.Postgresql!.AsConfigured.DataDirectory);
+            return record = next;
+        }
+    }
+
+    private sealed record Job(UpgradeOrder Order, CancellationTokenSource Cancellation);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The major upgrade job '{Job}' failed: {Reason}")]
+    private partial void LogFailed(string job, string reason);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Major upgrade: {Findings}")]
+    private partial void LogFindings(string findings);
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Copied the upgrade manifest of {Bytes} bytes from {Primary}")]
+    private partial void LogFetched(long bytes, string primary);
+}

@@ -1,0 +1,64 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>Carries over what pg_upgrade leaves behind: configuration files, certificates, logs and other files of the operator.</summary>
+/// <param name="major">The version that gets the files.</param>
+/// <param name="moves">The directories whose paths change.</param>
+internal sealed partial class CarriedFiles(int major, params (string From, string To)[] moves)
+{
+    /// <summary>Fills a data directory. The member keeps its incarnation, because it keeps every commit.</summary>
+    public void OfData(string from, string to) => Carry(from, to, static entry => entry.Name is DataIncarnation.FileName
+        || !(entry.Name is "base" or "global" or "PG_VERSION" or "lost+found" or "current_logfiles" or "backup_manifest"
+            || (entry is DirectoryInfo && entry.Name.StartsWith("pg_", StringComparison.Ordinal) && entry.Name != "pg_log") || Transient().IsMatch(entry.Name)));
+
+    /// <summary>Fills a separate configuration directory.</summary>
+    public void OfConfiguration(string from, string to) => Carry(from, to, static entry => !Transient().IsMatch(entry.Name));
+
+    /// <summary>A configuration file for the new version. The text is Latin-1, so that every byte is kept.</summary>
+    internal string Translate(string text)
+    {
+        foreach ((string from, string to) in moves.Where(static move => move.From != move.To))
+            text = Regex.Replace(text, $@"(?<![\w/.-]){Regex.Escape(AsLatin1(from))}(?![\w.-])", _ => AsLatin1(to));
+        return Setting().Replace(text, setting => !RemovedParameters.IsGone(setting.Groups[1].Value, major) ? setting.Value
+            : setting.Groups[1].Value.Equals("force_parallel_mode", StringComparison.OrdinalIgnoreCase) ? "debug_parallel_query"
+            : $"# PostgreSQL {major} does not have this parameter: {setting.Value}");
+    }
+
+    private void Carry(string from, string to, Func<FileSystemInfo, bool> isWanted)
+    {
+        Directory.CreateDirectory(to, File.GetUnixFileMode(from));
+        foreach (FileSystemInfo entry in new DirectoryInfo(from).EnumerateFileSystemInfos().Where(isWanted))
+        {
+            string target = Path.Combine(to, entry.Name);
+            if (entry is DirectoryInfo { LinkTarget: null })
+            {
+                Carry(entry.FullName, target, static _ => true);
+                continue;
+            }
+            File.Delete(target);
+            if (entry.LinkTarget is { } link) File.CreateSymbolicLink(target, link);
+            else if (IsConfiguration(entry.Name) && File.ReadAllText(entry.FullName, Encoding.Latin1) is var text)
+                DurableFile.Write(target, Encoding.Latin1.GetBytes(Translate(text)), entry.UnixFileMode);
+            else if (Libc.Link(entry.FullName, target) != 0) DurableFile.Copy(entry.FullName, target);
+        }
+        DurableFile.FsyncDirectory(to);
+    }
+
+    private static bool IsConfiguration(string name) =>
+        name.EndsWith(".conf", StringComparison.Ordinal) || name.EndsWith(".conf.backup", StringComparison.Ordinal);
+
+    private static string AsLatin1(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
+
+    [GeneratedRegex(@"^[ \t]*(\w+)(?=[ \t=])", RegexOptions.Multiline)]
+    private static partial Regex Setting();
+
+    /// <summary>Files that describe the old server, its WAL or its backups. The agent writes <see cref="SynchronousNames"/> again.</summary>
+    [GeneratedRegex(@"^(postmaster\.|patroni\.raft\.|backup_label|tablespace_map|\.s\.PGSQL\.)|\.(signal|tmp)$")]
+    private static partial Regex Transient();
+}

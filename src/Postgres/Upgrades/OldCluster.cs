@@ -1,0 +1,94 @@
+using System.Runtime.CompilerServices;
+using Npgsql;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>What the running server says about the cluster that is to be upgraded.</summary>
+internal sealed record OldCluster(bool IsStandby, string InstallUser, string Encoding, string Collate, string Ctype)
+{
+    private static readonly TimeSpan QueryLimit = TimeSpan.FromMinutes(2);
+
+    /// <summary>The parameters that are set, with the file that sets each.</summary>
+    public Dictionary<string, (string Value, string File)> Settings { get; } = [];
+
+    /// <summary>The databases that use each extension.</summary>
+    public SortedDictionary<string, List<string>> Extensions { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The libraries of functions and of logical slots.</summary>
+    public SortedSet<string> Modules { get; } = new(StringComparer.Ordinal);
+
+    public List<string> LogicalSlots { get; } = [];
+
+    public int Databases { get; private set; }
+
+    /// <summary>The relations that pg_upgrade creates again.</summary>
+    public long Relations { get; private set; }
+
+    public long LargeObjects { get; private set; }
+
+    public long CatalogBytes { get; private set; }
+
+    /// <summary>The parameters that load and find libraries.</summary>
+    public IEnumerable<KeyValuePair<string, string>> Libraries => Settings.Where(static setting => setting.Key is "shared_preload_libraries" or "dynamic_library_path")
+        .Select(static setting => KeyValuePair.Create(setting.Key, setting.Value.Value));
+
+    public static async Task<OldCluster> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        string[] first = (await QueryAsync(settings, """
+            SELECT pg_is_in_recovery()::text, pg_get_userbyid(10)::text, pg_encoding_to_char(encoding)::text, datcollate::text, datctype::text
+            FROM pg_database WHERE datname = 'template0'
+            """, cancellation)).FirstOrDefault() ?? throw new IOException("the database template0 does not exist");
+        var cluster = new OldCluster(first[0] == "true", first[1], first[2], first[3], first[4]);
+        foreach (string[] row in await QueryAsync(settings, "SELECT name, setting, coalesce(sourcefile, '') FROM pg_settings WHERE setting <> ''", cancellation))
+            cluster.Settings[row[0]] = (row[1], row[2]);
+        foreach (string[] row in await QueryAsync(settings, "SELECT slot_name::text, plugin::text FROM pg_replication_slots WHERE slot_type = 'logical'", cancellation))
+        {
+            cluster.LogicalSlots.Add(row[0]);
+            cluster.Modules.Add(row[1]);
+        }
+        await foreach ((string database, List<string[]> rows) in QueryEachAsync(settings, """
+            SELECT 'extension', extname::text FROM pg_extension
+            UNION SELECT 'module', probin FROM pg_proc WHERE prolang = 13 AND probin IS NOT NULL AND oid >= 16384
+            UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
+            UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
+            UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
+            """, cancellation))
+        {
+            ILookup<string, string> facts = rows.ToLookup(static row => row[0], static row => row[1]);
+            foreach (string extension in facts["extension"]) cluster.Extensions[extension] = [.. cluster.Extensions.GetValueOrDefault(extension, []), database];
+            cluster.Modules.UnionWith(facts["module"]);
+            cluster.Databases++;
+            cluster.Relations += facts["relations"].Sum(long.Parse);
+            cluster.LargeObjects += facts["objects"].Sum(long.Parse);
+            cluster.CatalogBytes += facts["bytes"].Sum(long.Parse);
+        }
+        return cluster;
+    }
+
+    /// <summary>Runs a query in every database that accepts connections.</summary>
+    public static async IAsyncEnumerable<(string Database, List<string[]> Rows)> QueryEachAsync(
+        PostgresSettings settings, string sql, [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        foreach (string[] database in await QueryAsync(settings, "SELECT datname::text FROM pg_database WHERE datallowconn ORDER BY 1", cancellation))
+            yield return (database[0], await QueryAsync(settings with { Database = database[0] }, sql, cancellation));
+    }
+
+    private static async Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, QueryLimit);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            await using var command = new NpgsqlCommand(sql, connection);
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
+            List<string[]> rows = [];
+            while (await reader.ReadAsync(cancellation)) rows.Add([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetString)]);
+            return rows;
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
+        {
+            throw new IOException($"cannot query the database \"{settings.Database}\" as {settings.Superuser.Username}: {ErrorText.Of(error)}", error);
+        }
+    }
+}

@@ -1,0 +1,185 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>Checks a running member for a major upgrade. On the primary it leaves the empty new cluster in the working directory.</summary>
+/// <param name="layout">The member's directories.</param>
+/// <param name="from">The version in effect.</param>
+/// <param name="to">The new version.</param>
+public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
+{
+    private const string Marker = "patroni-raft-problem: ";
+    private readonly List<string> problems = [], findings = [];
+
+    private PostgresSettings Old => layout.Old;
+
+    /// <summary>Checks the paths. Afterwards, everything at the working paths belongs to the upgrade.</summary>
+    /// <exception cref="IOException">The member cannot be upgraded.</exception>
+    public void CheckPaths()
+    {
+        (string data, string? config) = layout.PathsOf(from, to);
+        string[] locations = [.. layout.Tablespaces.Select(static tablespace => tablespace.Location)];
+        string?[] needed = [layout.Work, layout.StagedWal, data == layout.Data ? null : data, config == Old.ConfigDir?.TrimEnd('/') ? null : config];
+        foreach (string path in needed.OfType<string>().Where(static path => !UpgradeLayout.IsMissingOrEmpty(path))
+            .Concat(locations.SelectMany(location => UpgradeLayout.VersionsIn(location, to))))
+        {
+            problems.Add($"the upgrade needs {path}, which is not empty. Move it away"
+                + (path == data ? $", or run 'pg_dropcluster --stop {to} {Path.GetFileName(data)}' if the package has created an unused cluster there" : ""));
+        }
+        foreach (string directory in new[] { layout.Data, layout.Wal }.OfType<string>().Where(static directory => !UpgradeLayout.CanBeRenamed(directory)))
+            problems.Add($"{directory} cannot be renamed. It must not be a mount point, and {Environment.UserName} must be able to write to its parent directory");
+        foreach (string inner in locations.Append(layout.Wal).OfType<string>().Where(path => path.StartsWith(layout.Data + "/", StringComparison.Ordinal)))
+            problems.Add($"{inner} is inside the data directory, and would be deleted with it. Move it elsewhere");
+        // pg_upgrade passes its paths through two shells.
+        if (layout.Data.AsSpan().ContainsAny("\"'$`\\\n")) problems.Add($"pg_upgrade cannot handle the special characters in {layout.Data}");
+        Conclude();
+        findings.Add(data == layout.Data ? $"the data directory keeps the path {Old.DataDir}" : $"the data directory moves to {data}");
+    }
+
+    /// <summary>Runs the other checks, and returns the findings for the operator.</summary>
+    /// <param name="binDir">The new programs, or null for the usual places.</param>
+    /// <param name="dynamic">The dynamic configuration.</param>
+    /// <param name="cancellation">Ends the checks.</param>
+    /// <exception cref="IOException">The member cannot be upgraded.</exception>
+    public async Task<string> RunAsync(string? binDir, DynamicConfiguration dynamic, CancellationToken cancellation)
+    {
+        PgUpgrade tool = await PgUpgrade.OfAsync(layout, from, to, binDir, cancellation);
+        string[] programs = [.. ServerBinaries.FindMissing(tool.New), .. "pg_upgrade pg_dump pg_restore psql vacuumdb".Split(' ').Select(tool.New.Binary)
+            .Where(static path => !File.Exists(path))];
+        if (programs.Length > 0) throw new IOException($"{string.Join(", ", programs)} not found. Install the server and the client of PostgreSQL {to}");
+        ControlData control = await PgUpgrade.ReadControlAsync(Old, cancellation);
+        OldCluster cluster = await OldCluster.ReadAsync(Old, cancellation);
+        if (cluster.InstallUser != Old.Superuser.Username)
+            problems.Add($"pg_upgrade must run as {cluster.InstallUser}, who created the cluster. Make that role postgresql.authentication.superuser");
+        CheckArchive(cluster);
+        CheckSpace(cluster, control);
+        await CheckParametersAsync(tool.New with { DataDir = Old.DataDir }, dynamic, cancellation);
+        Conclude();
+
+        Directory.CreateDirectory(layout.Work, UpgradeLayout.OwnerOnly);
+        TryFiles();
+        await tool.InitializeAsync(control, cluster, cancellation);
+        await TryServerAsync(tool, cluster, cancellation);
+        Conclude();
+        if (cluster.IsStandby) UpgradeLayout.Delete(layout.Staged);
+        else
+        {
+            await tool.CheckAsync(cancellation);
+            DescribeSlots(cluster, dynamic);
+            double seconds = 2 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
+            findings.Insert(0, string.Create(CultureInfo.InvariantCulture, $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "
+                + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
+        }
+        return string.Join('\n', findings);
+    }
+
+    private void Conclude()
+    {
+        if (problems.Count > 0) throw new IOException(string.Join(". ", problems.Distinct()));
+    }
+
+    /// <summary>The new version starts again at timeline 1, so its WAL must not reach the old version's archive.</summary>
+    private void CheckArchive(OldCluster cluster)
+    {
+        string[] used = [.. "archive_command archive_library restore_command".Split(' ').Where(name => cluster.Settings.GetValueOrDefault(name).Value?.Trim()
+            is not (null or "(disabled)" or ":" or "true" or "/bin/true" or "/usr/bin/true"))];
+        if (used.Length > 0 && Old.PostUpgrade is null)
+            problems.Add($"{used[0]} is set, and the WAL archive would mix both versions. Set postgresql.post_upgrade to a command that prepares the archive; see docs/upgrades.md");
+        foreach (string name in used.Where(name => cluster.Settings[name].File.EndsWith("postgresql.auto.conf", StringComparison.Ordinal)))
+            problems.Add($"the agent cannot suspend {name}, because ALTER SYSTEM has set it. Move it to postgresql.parameters");
+        if (Old.PostUpgrade is { } hook && Executable.WhyNotStarted(hook) is { } reason) problems.Add($"postgresql.post_upgrade cannot be run: {reason}");
+    }
+
+    /// <summary>The catalogs and the transaction status exist twice more, in the new cluster and in the manifest. Tables are linked.</summary>
+    private void CheckSpace(OldCluster cluster, ControlData control)
+    {
+        long status = "pg_xact pg_multixact".Split(' ').Sum(name =>
+            new DirectoryInfo(Path.Combine(layout.Data, name)).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Length));
+        long wal = cluster.CatalogBytes + (4L * control.WalSegmentSizeBytes), data = (2 * (cluster.CatalogBytes + status)) + (64 << 20);
+        foreach ((string directory, long bytes) in layout.Wal is { } own ? [(layout.Data, data), (own, wal)] : new[] { (layout.Data, data + wal) })
+            if (new DriveInfo(directory).AvailableFreeSpace is var free && free < bytes)
+                problems.Add($"the file system of {directory} has {free >> 20} MB free, and the upgrade needs {bytes >> 20} MB");
+    }
+
+    /// <summary>A setting that the old version refuses too is not in effect, and is no obstacle.</summary>
+    private async Task CheckParametersAsync(PostgresSettings next, DynamicConfiguration dynamic, CancellationToken cancellation)
+    {
+        foreach (PostgresSettings role in new[] { Old.In(isReplica: false), Old.In(isReplica: true) })
+        {
+            ImmutableSortedDictionary<string, string> parameters = role.Parameters.SetItems(role.RecoveryConf);
+            ParameterVerdict before = await ParameterTrial.RunAsync(Old, parameters, cancellation), after = await ParameterTrial.RunAsync(next, parameters, cancellation);
+            if (after.NotTried is { } reason) problems.Add($"PostgreSQL {to} cannot be run: {reason}");
+            foreach (RefusedParameter refused in after.Refused.Where(refused => before.Refused.All(known => known.Name != refused.Name)))
+            {
+                if (!RemovedParameters.IsGone(refused.Name, to)) problems.Add($"PostgreSQL {to} rejects the parameter {refused}");
+                else if (!dynamic.Postgresql.Parameters.ContainsKey(refused.Name)) Note($"PostgreSQL {to} does not have {refused.Name}, so the agent leaves it out");
+            }
+        }
+        foreach (string file in new[] { new UserFiles(Old).Present, Path.Combine(Old.DataDir, "postgresql.auto.conf") })
+        {
+            UserFileVerdict? before = await UserFileTrial.RunAsync(Old, from, file, isReplaced: false, cancellation);
+            IEnumerable<string> known = (before?.LeftOut ?? []).Select(static line => line.Split(": ")[0]);
+            foreach (string line in ((await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation))?.LeftOut ?? []).ExceptBy(known, static line => line.Split(": ")[0]))
+            {
+                if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to)) Note($"PostgreSQL {to} does not have {name} ({place}), so the agent leaves it out");
+                else problems.Add($"PostgreSQL {to} rejects {line}");
+            }
+        }
+    }
+
+    private void Note(string finding)
+    {
+        if (!findings.Contains(finding)) findings.Add(finding);
+    }
+
+    /// <summary>After the commit it is too late to find a file that cannot be read or linked.</summary>
+    private void TryFiles()
+    {
+        string trial = Path.Combine(layout.Work, "trial");
+        new CarriedFiles(to).OfData(layout.Data, trial);
+        if (Old.ConfigDir is { } config && layout.PathsOf(from, to).Config != config.TrimEnd('/')) new CarriedFiles(to).OfConfiguration(config, trial);
+        if (Libc.Link(Path.Combine(layout.Data, "PG_VERSION"), Path.Combine(trial, "PG_VERSION")) != 0)
+            problems.Add($"the file system of {layout.Data} does not support hard links: {Libc.Describe(Libc.LastError)}");
+        UpgradeLayout.Delete(trial);
+    }
+
+    /// <summary>Has the new server load the libraries, and read pg_hba.conf and the control files of the extensions.</summary>
+    private async Task TryServerAsync(PgUpgrade tool, OldCluster cluster, CancellationToken cancellation)
+    {
+        IEnumerable<string> extensions = cluster.Extensions.Select(extension => $"""
+            IF NOT EXISTS (SELECT FROM pg_available_extensions WHERE name = {PgUpgrade.Text(extension.Key)}) THEN
+                RAISE WARNING '{Marker}the extension % of the database % is not installed for PostgreSQL {to}',
+                    {PgUpgrade.Text(extension.Key)}, {PgUpgrade.Text(extension.Value[0])};
+            END IF;
+            """);
+        IEnumerable<string> modules = cluster.Modules.Select(module => $"""
+            BEGIN EXECUTE format('LOAD %L', {PgUpgrade.Text(module)});
+            EXCEPTION WHEN OTHERS THEN RAISE WARNING '{Marker}PostgreSQL {to} cannot load a library: %', SQLERRM; END;
+            """);
+        // The view also reports hostssl lines as errors, because this server runs without SSL.
+        string log = await tool.RunSqlAsync("template1", $"""
+            DO $$ DECLARE rule record; BEGIN
+            {string.Join('\n', extensions.Concat(modules))}
+            FOR rule IN SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND type IS NULL LOOP
+                RAISE WARNING '{Marker}PostgreSQL {to} rejects line % of pg_hba.conf: %', rule.line_number, rule.error;
+            END LOOP; END $$
+            """, ["-c", $"hba_file={cluster.Settings["hba_file"].Value}"], cancellation);
+        problems.AddRange(log.Split('\n').Select(static line => line.Split(Marker, 2)).Where(static parts => parts.Length == 2).Select(static parts => parts[1]));
+    }
+
+    private void DescribeSlots(OldCluster cluster, DynamicConfiguration dynamic)
+    {
+        foreach (string slot in cluster.LogicalSlots)
+        {
+            findings.Add(from >= 17 ? $"the logical slot {slot} is copied if its consumer has read all changes when the primary stops; otherwise the upgrade rolls back"
+                : dynamic.PermanentSlots.Any(permanent => permanent.Name == slot) ? $"the logical slot {slot} is created again, and loses the changes that its consumer has not read"
+                : $"the logical slot {slot} is lost, because pg_upgrade copies logical slots only from PostgreSQL 17 on");
+        }
+    }
+}

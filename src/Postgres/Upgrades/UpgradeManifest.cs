@@ -1,0 +1,182 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+using Microsoft.Win32.SafeHandles;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>
+/// Describes the result of <c>pg_upgrade --link</c>, so that a standby can build the same directory from its own files. A file that
+/// pg_upgrade has linked is named with its old path. Every other file is included. The SHA-256 of all that ends the manifest.
+/// </summary>
+public static partial class UpgradeManifest
+{
+    private const int PageBytes = 8192, PageHeaderBytes = 24;
+
+    private enum Entry : byte { End, Directory, Tablespace, Content, Link }
+
+    /// <summary>Writes the manifest of the staged directory.</summary>
+    internal static void Write(UpgradeLayout layout, int from, ControlData control, CancellationToken cancellation)
+    {
+        Dictionary<FileIdentity, string> old = [];
+        foreach ((string path, Entry kind) in Walk(layout.Data, "base", from).Concat(Walk(layout.Data, "pg_tblspc", from)))
+            if (kind == Entry.Content) old[Identify(Path.Combine(layout.Data, path))] = path;
+
+        using var file = new FileStream(layout.ManifestFile, FileMode.Create, FileAccess.ReadWrite, FileShare.Read, 1 << 20);
+        using var writer = new BinaryWriter(file, Encoding.UTF8, leaveOpen: true);
+        writer.Write(control.SystemIdentifier);
+        IEnumerable<string> tops = Directory.GetDirectories(layout.Staged).Select(static path => Path.GetFileName(path));
+        foreach ((string path, Entry kind) in tops.SelectMany(top => Walk(layout.Staged, top, control.MajorVersion)).Append(("PG_VERSION", Entry.Content)))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            string full = Path.Combine(layout.Staged, path);
+            if (kind != Entry.Content) Begin(kind, path);
+            // A standby has only the initialization fork of an unlogged relation.
+            else if (Relation().Match(full) is { Success: true } relation && File.Exists(relation.Groups[1].Value + "_init")) continue;
+            else if (old.TryGetValue(Identify(full), out string? source))
+            {
+                Begin(Entry.Link, path);
+                writer.Write(source);
+                writer.Write(IsMap(path) ? 0 : UsedLength(full));
+            }
+            else WriteContent(path, full, long.MaxValue);
+        }
+        // The standby starts at this checkpoint, and the rest of the segment is empty.
+        ulong segmentBytes = (ulong)control.WalSegmentSizeBytes, end = control.CheckpointLocation.Value + PageBytes;
+        for (ulong segment = control.CheckpointLocation.Value / segmentBytes; segment <= end / segmentBytes; segment++)
+        {
+            string path = $"pg_wal/{control.CheckpointTimeline.Value:X8}{(segment * segmentBytes) >> 32:X8}{(uint)(segment * segmentBytes) / segmentBytes:X8}";
+            if (File.Exists(Path.Combine(layout.Staged, path))) WriteContent(path, Path.Combine(layout.Staged, path), (long)(end - (segment * segmentBytes)));
+        }
+        writer.Write((byte)Entry.End);
+        file.Position = 0;
+        file.Write(SHA256.HashData(file));
+
+        void Begin(Entry kind, string path)
+        {
+            writer.Write((byte)kind);
+            writer.Write(path);
+        }
+
+        void WriteContent(string path, string full, long limit)
+        {
+            using FileStream content = File.OpenRead(full);
+            Begin(Entry.Content, path);
+            writer.Write(content.Length);
+            writer.Write(Math.Min(limit, content.Length));
+            Copy(content, Math.Min(limit, content.Length), file.Write);
+        }
+    }
+
+    /// <summary>Checks that a manifest is complete, and that it describes the cluster with this system identifier.</summary>
+    /// <exception cref="IOException">It is not.</exception>
+    public static void Verify(string manifest, ulong system)
+    {
+        using FileStream file = File.OpenRead(manifest);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        using var reader = new BinaryReader(file);
+        Copy(file, file.Length - SHA256.HashSizeInBytes, hash.AppendData);
+        if (!reader.ReadBytes(SHA256.HashSizeInBytes).AsSpan().SequenceEqual(hash.GetHashAndReset())) throw new IOException("the manifest is damaged");
+        file.Position = 0;
+        if (reader.ReadUInt64() != system) throw new IOException("the manifest belongs to another upgrade");
+    }
+
+    /// <summary>Builds the staged directory of a standby. The old files are not changed.</summary>
+    /// <exception cref="IOException">The standby's files differ from the primary's, or the disk fails.</exception>
+    internal static void Build(UpgradeLayout layout, ulong system, CancellationToken cancellation)
+    {
+        Verify(layout.ManifestFile, system);
+        UnixFileMode directoryMode = File.GetUnixFileMode(layout.Data), fileMode = DataFileMode.Of(layout.Data);
+        Directory.CreateDirectory(layout.Staged, directoryMode);
+        if (layout.StagedWal is { } wal) Directory.CreateSymbolicLink(Path.Combine(layout.Staged, "pg_wal"), Directory.CreateDirectory(wal, directoryMode).FullName);
+        using var reader = new BinaryReader(File.OpenRead(layout.ManifestFile));
+        reader.ReadUInt64();
+        for (Entry kind; (kind = (Entry)reader.ReadByte()) != Entry.End; cancellation.ThrowIfCancellationRequested())
+        {
+            string path = ReadPath(reader), target = Path.Combine(layout.Staged, path);
+            switch (kind)
+            {
+                case Entry.Directory:
+                    Directory.CreateDirectory(target, directoryMode);
+                    break;
+                case Entry.Tablespace:
+                    Directory.CreateSymbolicLink(target, new FileInfo(Path.Combine(layout.Data, path)).LinkTarget ?? throw new IOException($"{path} is not a link"));
+                    break;
+                case Entry.Content:
+                    using (var content = new FileStream(target, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = fileMode }))
+                    {
+                        content.SetLength(reader.ReadInt64());
+                        Copy(reader.BaseStream, reader.ReadInt64(), content.Write);
+                    }
+                    break;
+                default:
+                    Link(Path.Combine(layout.Data, ReadPath(reader)), target, reader.ReadInt64());
+                    break;
+            }
+        }
+        foreach (string place in layout.Tablespaces.Select(static tablespace => tablespace.Location).Append(layout.StagedWal).Append(layout.Staged).OfType<string>())
+            DurableFile.SyncFileSystem(place);
+    }
+
+    /// <summary>
+    /// The length of a relation file without the empty pages at its end. PostgreSQL extends files without writing WAL, so those pages
+    /// may be missing on a standby. An empty page has no LSN and no line pointers (bufpage.h).
+    /// </summary>
+    internal static long UsedLength(string path)
+    {
+        using SafeFileHandle file = File.OpenHandle(path);
+        Span<byte> header = stackalloc byte[PageHeaderBytes];
+        long length = RandomAccess.GetLength(file);
+        while (length >= PageBytes && RandomAccess.Read(file, header, length - PageBytes) == PageHeaderBytes
+            && BinaryPrimitives.ReadUInt64LittleEndian(header) == 0 && BitConverter.ToUInt16(header[12..]) <= PageHeaderBytes)
+            length -= PageBytes;
+        return length;
+    }
+
+    private static void Link(string source, string target, long usedLength)
+    {
+        // A standby keeps its own free space map and visibility map, and may lack a segment that has no rows yet.
+        if (!File.Exists(source) && usedLength == 0 && (IsMap(source) || Path.HasExtension(source))) return;
+        if (!IsMap(source) && UsedLength(source) is var own && own != usedLength) throw new IOException($"{source} has {own} bytes here, and {usedLength} on the primary");
+        if (Libc.Link(source, target) != 0) throw new IOException($"cannot link {source} to {target}: {Libc.Describe(Libc.LastError)}");
+    }
+
+    /// <summary>Lists a directory and its content. Of a tablespace, only the directory of one version counts.</summary>
+    private static IEnumerable<(string Path, Entry Kind)> Walk(string root, string directory, int major)
+    {
+        if (directory == "pg_upgrade_output.d") yield break;
+        bool isTablespace = Path.GetDirectoryName(directory) == "pg_tblspc";
+        yield return (directory, isTablespace && new FileInfo(Path.Combine(root, directory)).LinkTarget is not null ? Entry.Tablespace : Entry.Directory);
+        if (directory is "pg_replslot" or "pg_stat" or "pg_stat_tmp" or "pg_dynshmem") yield break;
+        foreach (FileSystemInfo entry in new DirectoryInfo(Path.Combine(root, directory)).EnumerateFileSystemInfos(isTablespace ? $"PG_{major}_*" : "*"))
+        {
+            string path = $"{directory}/{entry.Name}";
+            if (entry is DirectoryInfo)
+                foreach ((string, Entry) inner in Walk(root, path, major)) yield return inner;
+            else if (!path.StartsWith("pg_wal/", StringComparison.Ordinal) && entry.Name != "pg_internal.init") yield return (path, Entry.Content);
+        }
+    }
+
+    private static string ReadPath(BinaryReader reader) => reader.ReadString() is var path && !Path.IsPathRooted(path) && !path.Split('/').Contains("..")
+        ? path : throw new IOException("the manifest names a file outside of the data directory");
+
+    private static void Copy(Stream from, long bytes, Action<byte[], int, int> write)
+    {
+        byte[] buffer = new byte[Math.Clamp(bytes, 0, 1 << 16)];
+        for (int count; bytes > 0; bytes -= count)
+        {
+            from.ReadExactly(buffer, 0, count = (int)Math.Min(bytes, buffer.Length));
+            write(buffer, 0, count);
+        }
+    }
+
+    private static FileIdentity Identify(string path) => Libc.Identify(path) ?? throw new IOException($"cannot access {path}: {Libc.Describe(Libc.LastError)}");
+
+    private static bool IsMap(string path) => Relation().Match(path).Groups[2].Success;
+
+    [GeneratedRegex(@"^(.*/\d+)(_fsm|_vm)?(?:\.\d+)?$")]
+    private static partial Regex Relation();
+}

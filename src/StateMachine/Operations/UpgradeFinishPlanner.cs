@@ -1,0 +1,39 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Operations;
+
+/// <summary>The finish of a major upgrade has no parameters.</summary>
+public sealed record UpgradeFinishParameters
+{
+    /// <summary>The kind of the operation.</summary>
+    public const string Kind = "upgrade-finish";
+}
+
+/// <summary>Upgrades the reserve, and lets every member delete the data of the version that is not in effect.</summary>
+internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishParameters>(OperationParameters.Default.UpgradeFinishParameters)
+{
+    public override string Kind => UpgradeFinishParameters.Kind;
+
+    protected override OperationPlan Plan(UpgradeFinishParameters parameters, PlanInput input)
+    {
+        ClusterState state = input.State;
+        if (state.Upgrade is not { IsFinished: false } upgrade) return NotReady("the cluster has no upgrade to finish");
+        if (state.Leadership is not Led led || state.Members.GetValueOrDefault(led.Lease.Holder) is not { } leader) return NotReady("the cluster has no primary");
+        if (MemberProgress.WhyUnhealthy(state, leader) is { } unhealthy) return NotReady(unhealthy);
+        if (state.Settings.Pause) return NotReady("the cluster is paused; run 'patroni-raft resume'");
+        int other = upgrade.IsRolledBack ? upgrade.To : upgrade.From;
+        string[] reserve = upgrade.KeptReserve is { } node ? [$"Upgrade the reserve {node} from its local files, or else by a new clone"] : [];
+        return new OperationPlan.Ready(new("commit", ReinitPlanner.CloneMs), [.. reserve, $"Delete the data of PostgreSQL {other} on every member"])
+        {
+            With = new FinishUpgrade(upgrade.Id),
+            Warnings = [upgrade.IsRolledBack ? "the writes that the rollback gave up are deleted for good" : "afterwards, only a backup leads back to the old version"],
+        };
+    }
+
+    protected override OperationMove Next(Operation operation, UpgradeFinishParameters parameters, PlanInput input) =>
+        UpgradeSettling.Next(operation.Step, input.State, analyzes: false)
+        ?? new OperationMove.Succeed($"every member runs PostgreSQL {input.State.Upgrade!.Major}, and the data of the other version is deleted");
+
+    public override OperationUndo Undo(Operation operation, ClusterState state) => new("The members finish the upgrade by themselves. Check 'patroni-raft list'.");
+}
