@@ -32,6 +32,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         RewindAction rewind => Rewind(rewind.Leader, rewind.Mark),
         CloneAction clone => Clone(clone),
         RemoveDataAction remove => RemoveData(remove),
+        UpgradeAction upgrade => node.Upgrade.Steps(upgrade.Order, Fail),
         RenewIncarnationAction => RenewIncarnation(),
         _ => throw new InvalidOperationException($"{action.Kind} has no executor."),
     };

@@ -7,7 +7,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Simulation;
 
 /// <summary>
-/// The acts of <see cref="Plot.Operations"/> and <see cref="Plot.SiteOperations"/>. An operator runs one operation after the other. At
+/// The acts of the plots with operations. An operator runs one operation after the other. At
 /// the beginning of a step, the client, the Raft leader or the step's member is killed, or the operator cancels, possibly while the member hangs.
 /// </summary>
 internal sealed partial class Nemesis
@@ -24,8 +24,25 @@ internal sealed partial class Nemesis
         {
             if (over) return;
             if (world.Remote is { } remote) MoveSites(remote);
+            else if (Plot == Plot.Upgrades) Upgrade();
             else ChangeCluster();
         });
+    }
+
+    private void Upgrade()
+    {
+        // Strict mode needs a standby beside the reserve.
+        bool hasReserve = world.Rng.Chance(0.8) && !(world.Options.IsStrict && world.Options.DataNodes == 2);
+        string parameters = $$"""{"to":{{(world.Log.State.Upgrade?.Major ?? 15) + 1}},"no_reserve":{{(hasReserve ? "false" : "true")}},"timeout":{{StepSeconds}}}""";
+        Run(UpgradeParameters.Kind, parameters, _ => Conclude(hasReserve && world.Rng.Chance(0.5)));
+    }
+
+    /// <summary>The operator ends every committed upgrade, also after the faults have ended.</summary>
+    private void Conclude(bool rollsBack)
+    {
+        if (world.Log.State.Upgrade is not { IsFinished: false }) Operate();
+        else if (rollsBack) Run(UpgradeRollbackParameters.Kind, $$"""{"timeout":{{StepSeconds}}}""", _ => Conclude(false));
+        else Run(UpgradeFinishParameters.Kind, "{}", _ => Conclude(false));
     }
 
     private void ChangeCluster()
@@ -126,7 +143,7 @@ internal sealed partial class Nemesis
             world.Operations.Runs(operation);
             if (operation.StepIndex == step) return;
             step = operation.StepIndex;
-            if (!over && !isSpared && world.Rng.Chance(kind == RollingRestartParameters.Kind ? 0.15 : 0.5))
+            if (!over && !isSpared && world.Rng.Chance(kind is RollingRestartParameters.Kind or UpgradeParameters.Kind ? 0.15 : 0.5))
             {
                 hasClient &= Disturb(operation, entry) is not ("client" or "cancel" or "hung-target");
                 // A promotion with a token covers the members that run. A second loss can elect one that was down, as in any asynchronous failover.
@@ -144,6 +161,7 @@ internal sealed partial class Nemesis
         SimNode? node = victim switch
         {
             "raft-leader" => world.Log.Leader,
+            "target" or "hung-target" when Plot == Plot.Upgrades && world.Rng.Chance(0.5) => AnyData(),
             "target" or "hung-target" => worked is { } name ? world.NodeOf(name) : AnyData(),
             _ => entry,
         };

@@ -20,7 +20,7 @@ internal sealed class NodeFile
         {
             FailoverPriority = world.Rng.Chance(0.1) ? world.Rng.Between(1, 3) : 1,
             // Two members must want to remove their data at once before an ignored turn shows.
-            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations)
+            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades)
                 && world.Options.Mutation != Mutation.RecloneTurnIgnored,
             RemoveDataOnRewindFailure = world.Rng.Chance(0.3),
             RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6) || world.Options.Mutation == Mutation.RecloneTurnIgnored,

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
@@ -27,6 +28,7 @@ internal sealed class Oracle(World world)
     private readonly HashSet<NodeName> fenced = [];
     private Epoch newest;
     private Branch? promotedTo;
+    private Wal? beforeUpgrade;
 
     public int Elections { get; private set; }
 
@@ -215,6 +217,8 @@ internal sealed class Oracle(World world)
             promotedTo = pg.Wal.Branch;
         if (entry.Envelope.Command is ExpireLeader && entry.Before.Lease is { } lease && entry.Result.State.Lease?.Epoch != lease.Epoch)
             Expired(entry, lease);
+        if (entry.Before.Upgrade is { IsRolledBack: false } && entry.Result.State.Upgrade is { IsRolledBack: true } undone) RolledBack(undone);
+        if (entry.Result.State.Upgrade?.Id != entry.Before.Upgrade?.Id) beforeUpgrade = world.Commits.Acknowledged;
         NoteFence(entry.Envelope.Command);
         world.Data.Committed(entry);
         foreach (EventRecord happened in entry.Result.Events)
@@ -223,6 +227,16 @@ internal sealed class Oracle(World world)
             if (happened.Event is VacancyOpened { Reason: VacancyReason.StandbysDetached, FormerHolder: { } former }) Silenced(world.NodeOf(former)!);
         }
         CheckElectable(entry.Result.State);
+    }
+
+    /// <summary>(up): the operator gives up the commits since the upgrade, and no others.</summary>
+    private void RolledBack(MajorUpgrade upgrade)
+    {
+        PgModel reserve = world.NodeOf(upgrade.Reserve!.Value)!.Pg;
+        if (!reserve.HasData || beforeUpgrade?.IsPrefixOf(reserve.Wal) == false || reserve.Wal.End <= upgrade.Shutdown.Lsn)
+            throw new InvariantViolation("up", $"the reserve has {reserve.Wal}, which lacks commits from before the upgrade");
+        promotedTo = null;
+        world.Commits.Forget();
     }
 
     private void NoteFence(Command accepted)
@@ -370,6 +384,10 @@ internal sealed class Oracle(World world)
         if (state.Handover is not null) return "a switchover is pending";
         if (state.Operation is { } operation)
             return $"{operation.Kind} waits in step {operation.Step.Name} for {OperationRules.WaitsFor(operation, new(state, 1_700_000_000_000 + world.Now))}";
+        if (state.Upgrade is { IsFinished: false }) return "the major upgrade is not finished";
+        if (world.Nodes.Find(node => node.HasPostgres && (node.Upgrade.Seen is not { Stage: UpgradeStage.None, AwaitsHook: false, HasOldData: false }
+            || node.Upgrade.Seen.Major != (state.Upgrade?.Major ?? node.Upgrade.Seen.Major))) is { } behind)
+            return $"{behind.Name} has not completed the major upgrade: {behind.Upgrade.Seen} ({behind.LastDecision?.Rule}: {behind.LastDecision?.Reason})";
         if (WhyNotSynchronous(state) is { } missing) return missing;
         foreach (Member member in state.Members.Values)
             if (member.ScheduledRestart is { } restart) return $"the restart of {member.Name} scheduled for {restart.AtUnixMs - 1_700_000_000_000} is pending";

@@ -120,6 +120,15 @@ internal sealed class PgModel(World world, SimHost host)
         MinRecoveryTimeline = wal.Timeline;
     }
 
+    /// <summary>The result of pg_upgrade takes the place of the data. The node keeps its incarnation.</summary>
+    public void TakeUpgraded(Wal wal, ulong systemIdentifier)
+    {
+        Incarnation incarnation = Incarnation;
+        Adopt(wal, systemIdentifier);
+        (Incarnation, Control, StandbySignal, MinRecovery, MinRecoveryTimeline) = (incarnation, ControlState.ShutDown, false, 0, default);
+        Slots.Forget();
+    }
+
     /// <summary>A restored copy, promoted and stopped cleanly, takes the place of the primary's data. The node keeps its incarnation.</summary>
     public void TakeRestored(Wal copy, PromotionMark mark) =>
         (Wal, Mark, Control, CheckpointAt, CheckpointTimeline) = (copy, mark, ControlState.ShutDown, copy.Length - 1, copy.Timeline);
@@ -337,6 +346,7 @@ internal sealed class PgModel(World world, SimHost host)
     {
         bool goesOn = timeline == Wal.Timeline && Wal.Branch.Owner == host.Name && Wal.Branch.End == Wal.Length;
         if (!goesOn) Wal = new(world.NewBranch(timeline, host.Name, Wal.Branch, Wal.Length), Wal.Length);
+        world.NodeOf(host.Name)!.Upgrade.CheckWritable();
         WasWritable = true;
         WritableSinceMs = world.Now;
         Enter(Processes.Primary);

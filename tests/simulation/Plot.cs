@@ -74,4 +74,6 @@ internal enum Plot
     Operations,
     /// <summary>The same for demotions and promotions of the cluster.</summary>
     SiteOperations,
+    /// <summary>The same for major upgrades, their rollback and their finish.</summary>
+    Upgrades,
 }

@@ -15,7 +15,7 @@ internal sealed class SelfReport(World world, SimNode node)
             ApiUrl = node.Name.Value,
             Host = node.Name.Value,
             Port = 5432,
-            ServerVersion = world.Options.Plot == Plot.Copies ? 150_000 : 0,
+            ServerVersion = world.Options.Plot == Plot.Copies ? 150_000 : node.Upgrade.Seen.Major * 10_000,
             TagsJson = node.File.TagsJson,
             PendingRestartJson = world.Options.Plot == Plot.Operations ? pg.Limit.PendingJson(pg) : "",
             WatchdogFailed = node.Watchdog.Problem is not null,

@@ -57,6 +57,7 @@ internal sealed class SimNode : SimHost
         Broken = new(world, this);
         Watchdog = new(world, this);
         File = new(world, this);
+        Upgrade = new(world, this);
         HasRoom = world.Options.Plot != Plot.BestCopy || world.Rng.Chance(0.7);
     }
 
@@ -67,6 +68,7 @@ internal sealed class SimNode : SimHost
     public bool HasRoom { get; }
 
     public NodeFile File { get; }
+    public UpgradeModel Upgrade { get; }
     public NodeTraits Traits => File.Traits;
     public WatchdogModel Watchdog { get; }
     public PromiseKeeper Promises { get; }
@@ -118,6 +120,7 @@ internal sealed class SimNode : SimHost
         ports.Forget();
         remote.Forget();
         marks.Forget();
+        Upgrade.Forget();
         Promises.Restore();
         Core = new(Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
         if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
@@ -142,6 +145,7 @@ internal sealed class SimNode : SimHost
     private void Turn()
     {
         Hypervisor.ClocksAreRead();
+        if (Upgrade.HasSwitched && executor.Running is null) Renew();
         if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
         NodeObservation seen = Broken.Look(Look(LocalMs));
         Core = Broken.Forget(Core);
@@ -156,6 +160,19 @@ internal sealed class SimNode : SimHost
         ArmTimer(output.WakeAtMs);
     }
 
+    /// <summary>After a change of the major version, the agent has a new guard and a new core, which learns only how the action ended.</summary>
+    private void Renew()
+    {
+        ActionResult? ended = Core.State.Actions.Last;
+        Upgrade.HasSwitched = false;
+        Arm(false);
+        Guard.ForgetLease();
+        names.Forget();
+        marks.Forget();
+        Core = new(Name, Proposer = world.Rng.Next() >> 1, NodeMemory.Empty);
+        if (ended is not null) Core.Step(new Ended(ended));
+    }
+
     private NodeObservation Look(long now) => new()
     {
         Self = Name,
@@ -167,6 +184,7 @@ internal sealed class SimNode : SimHost
         Data = Pg.Data(),
         Server = Pg.Server(Clock.Local(Pg.SinceMs)),
         Traits = Traits,
+        Upgrade = Upgrade.Seen,
         Report = report.Now(),
         Raft = new()
         {
@@ -350,6 +368,9 @@ internal sealed class SimNode : SimHost
                 break;
             case SetNames order:
                 names.Set(order);
+                break;
+            case RunUpgradeJob job:
+                Upgrade.Keep(job.Order);
                 break;
             case LookAtRemote:
                 remote.Begin();

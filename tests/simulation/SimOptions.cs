@@ -192,13 +192,13 @@ internal sealed record SimOptions
                 Synchronous = true,
                 ChaosMs = 60_000,
             },
-            Plot.Operations or Plot.SiteOperations => options with
+            Plot.Operations or Plot.SiteOperations or Plot.Upgrades => options with
             {
-                BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + (plot == Plot.Operations ? "}" : "," + RemoteSite.Section[1..]),
+                BootstrapConfigJson = rng.Pick(ShortTimings)[..^1] + (plot != Plot.SiteOperations ? "}" : "," + RemoteSite.Section[1..]),
                 RaftTrouble = false,
                 LeaderChurn = false,
                 MomentRate = 0,
-                Synchronous = rng.Chance(0.4) && plot == Plot.Operations,
+                Synchronous = rng.Chance(0.4) && plot != Plot.SiteOperations,
             },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },

@@ -20,7 +20,7 @@ internal sealed class Branch(int id, TimelineId timeline, NodeName owner, Branch
     public long End { get; set; } = fork;
 
     /// <summary>The history file: every earlier timeline number and where it was left. A branch with its parent's number leaves no line.</summary>
-    public ImmutableArray<TimelineFork> History { get; } =
+    public ImmutableArray<TimelineFork> History { get; set; } =
         parent is null ? []
         : parent.Timeline == timeline ? parent.History
         : parent.History.Add(new(parent.Timeline, Wal.LsnOf(fork)));

@@ -18,6 +18,9 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     /// <summary>The libraries of functions and of logical slots.</summary>
     public SortedSet<string> Modules { get; } = new(StringComparer.Ordinal);
 
+    /// <summary>One example of each option of a table column, as <c>name=value</c>.</summary>
+    public SortedSet<string> ColumnOptions { get; } = new(StringComparer.Ordinal);
+
     public List<string> LogicalSlots { get; } = [];
 
     public int Databases { get; private set; }
@@ -30,7 +33,8 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     public long CatalogBytes { get; private set; }
 
     /// <summary>The parameters that load and find libraries.</summary>
-    public IEnumerable<KeyValuePair<string, string>> Libraries => Settings.Where(static setting => setting.Key is "shared_preload_libraries" or "dynamic_library_path")
+    public IEnumerable<KeyValuePair<string, string>> Libraries => Settings
+        .Where(static setting => setting is { Key: "shared_preload_libraries" or "dynamic_library_path" or "output_plugin_libraries", Value.File.Length: > 0 })
         .Select(static setting => KeyValuePair.Create(setting.Key, setting.Value.Value));
 
     public static async Task<OldCluster> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
@@ -50,6 +54,8 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
         await foreach ((string database, List<string[]> rows) in QueryEachAsync(settings, """
             SELECT 'extension', extname::text FROM pg_extension
             UNION SELECT 'module', probin FROM pg_proc WHERE prolang = 13 AND probin IS NOT NULL AND oid >= 16384
+            UNION SELECT 'option', min(o) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid, unnest(attoptions) o
+                WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm') AND relpersistence <> 't' GROUP BY split_part(o, '=', 1)
             UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
@@ -58,6 +64,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             ILookup<string, string> facts = rows.ToLookup(static row => row[0], static row => row[1]);
             foreach (string extension in facts["extension"]) cluster.Extensions[extension] = [.. cluster.Extensions.GetValueOrDefault(extension, []), database];
             cluster.Modules.UnionWith(facts["module"]);
+            cluster.ColumnOptions.UnionWith(facts["option"]);
             cluster.Databases++;
             cluster.Relations += facts["relations"].Sum(long.Parse);
             cluster.LargeObjects += facts["objects"].Sum(long.Parse);

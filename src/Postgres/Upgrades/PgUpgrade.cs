@@ -60,15 +60,7 @@ public sealed class PgUpgrade
         File.WriteAllText(hba, "local all all trust\n");
         string options = $"-c config_file='{configuration}' -c hba_file='{hba}' -c archive_mode=off -c synchronous_standby_names= -c ssl=off "
             + "-c logging_collector=off -c shared_buffers=128MB -c huge_pages=off" + (old.MajorVersion >= 17 ? " -c synchronized_standby_slots=" : "");
-        try
-        {
-            await RunAsync(["--old-datadir", layout.Data, "--old-options", options], [], isCheck: false, cancellation);
-        }
-        finally
-        {
-            // The stage in the record keeps the old server from starting. The switch disables the directory for good.
-            Enable(layout);
-        }
+        await RunAsync(["--old-datadir", layout.Data, "--old-options", options], [], isCheck: false, cancellation);
         // pg_upgrade copies logical slots only from version 17 on. A slot that is created after the start would miss the first changes.
         foreach (PermanentSlot slot in slots.Where(slot => slot.IsLogical && old.MajorVersion < 17 && Directory.Exists(Path.Combine(layout.Data, "pg_replslot", slot.Name))))
         {

@@ -162,10 +162,18 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             BEGIN EXECUTE format('LOAD %L', {PgUpgrade.Text(module)});
             EXCEPTION WHEN OTHERS THEN RAISE WARNING '{Marker}PostgreSQL {to} cannot load a library: %', SQLERRM; END;
             """);
+        // PostgreSQL 17.12 records an option on every column that 18.6 does not know. pg_upgrade finds that only during the write pause.
+        IEnumerable<string> options = cluster.ColumnOptions.DistinctBy(static option => option.Split('=')[0]).Select(option => $"""
+            BEGIN CREATE TEMP TABLE trial (a int);
+                EXECUTE format('ALTER TABLE trial ALTER a SET (%I = %L)', split_part({PgUpgrade.Text(option)}, '=', 1), split_part({PgUpgrade.Text(option)}, '=', 2));
+                RAISE SQLSTATE 'P0004';
+            EXCEPTION WHEN SQLSTATE 'P0004' THEN NULL;
+            WHEN OTHERS THEN RAISE WARNING '{Marker}PostgreSQL {to} cannot restore the column options (%). Install its latest minor release', SQLERRM; END;
+            """);
         // The view also reports hostssl lines as errors, because this server runs without SSL.
         string log = await tool.RunSqlAsync("template1", $"""
             DO $$ DECLARE rule record; BEGIN
-            {string.Join('\n', extensions.Concat(modules))}
+            {string.Join('\n', extensions.Concat(modules).Concat(options))}
             FOR rule IN SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND type IS NULL LOOP
                 RAISE WARNING '{Marker}PostgreSQL {to} rejects line % of pg_hba.conf: %', rule.line_number, rule.error;
             END LOOP; END $$

@@ -33,7 +33,9 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         (string data, string? config) = layout.PathsOf(from, to);
         if (!UpgradeLayout.IsMissingOrEmpty(data) && !IsCurrent(data)) (data, config) = (layout.Data, Old.ConfigDir?.TrimEnd('/'));
         bool isThere = IsCurrent(data), hasOld = !UpgradeLayout.IsMissingOrEmpty(layout.Data) && !IsCurrent(layout.Data);
-        if (hasOld && DataDirectory.ReadSystemIdentifier(layout.Data) != upgrade.OtherSystem && DirectoryWork.Find(Old.StateDirectory, Old.DataDir) is null)
+        // pg_upgrade has renamed the control file of the converted primary.
+        if (hasOld && record.Stage != UpgradeStage.Converted && DataDirectory.ReadSystemIdentifier(layout.Data) != upgrade.OtherSystem
+            && DirectoryWork.Find(Old.StateDirectory, Old.DataDir) is null)
             throw new IOException($"{Old.DataDir} does not contain the cluster's data of PostgreSQL {from}. Move it away, and the agent clones the primary");
 
         string? doubt = isThere ? null : hasOld ? await StageAsync(cancellation) : "the member had no data";

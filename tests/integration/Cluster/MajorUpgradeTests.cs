@@ -35,6 +35,7 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             await using Writer writer = await Writer.StartAsync(cluster);
             // pg_upgrade refuses a logical slot that has unread changes.
             if (from >= 17) await writer.PauseAsync();
+            await DropNewerOptionsAsync(cluster, primary, to);
             await cluster.CaughtUpAsync();
             await primary.SqlAsync("SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL)");
 
@@ -78,6 +79,16 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             await cluster.VerifyAsync(writer);
             if (hasChecksums) await VerifyChecksumsAsync(cluster, to);
         });
+    }
+
+    /// <summary>The packages of the old version may be more recent than those of the new one, and record column options that it cannot restore.</summary>
+    private static async Task DropNewerOptionsAsync(TestCluster cluster, TestNode primary, int to)
+    {
+        if (await primary.SqlAsync<long>("SELECT count(*) FROM pg_attribute WHERE attrelid = 'plain'::regclass AND attoptions IS NOT NULL") == 0) return;
+        Printed check = await cluster.CommandAsync("upgrade", "--to", $"{to}", "--check");
+        if (check.ExitCode == 0) return;
+        Assert.Contains("column options", check.Error);
+        await primary.SqlAsync("UPDATE pg_attribute SET attoptions = NULL WHERE attrelid >= 16384");
     }
 
     /// <summary>Each node has its own WAL directory and its own place for the tablespace, because all share one machine.</summary>
