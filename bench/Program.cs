@@ -11,9 +11,10 @@ const string Usage = """
                                   default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults, probes, load, rolling and non-voters run only when named, and print their own tables
+                                  faults, probes, load, rolling, upgrade and non-voters run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
+      --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5)
@@ -79,7 +80,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "non-voters"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -114,6 +115,12 @@ try
     if (only.Contains("rolling"))
     {
         exitCode = await new RollingRestartTable(workplace, Math.Max(1, Number("rollouts", 20)), Number("scale", 30)).PrintAsync(stop.Token) ? 0 : 1;
+    }
+
+    if (only.Contains("upgrade"))
+    {
+        int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
+        exitCode = await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), options.Repetitions).PrintAsync(scales, stop.Token) ? 0 : 1;
     }
 
     if (only is ["load"])

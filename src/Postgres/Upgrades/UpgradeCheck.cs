@@ -72,7 +72,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         {
             await tool.CheckAsync(cancellation);
             DescribeSlots(cluster, dynamic);
-            double seconds = 2 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
+            double seconds = 4 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
             findings.Insert(0, string.Create(CultureInfo.InvariantCulture, $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "
                 + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
         }
