@@ -115,12 +115,12 @@ public sealed class PgUpgrade
     /// <summary>Runs one statement in the staged cluster in single-user mode, and returns the server's log.</summary>
     internal async Task<string> RunSqlAsync(string database, string sql, string[] options, CancellationToken cancellation)
     {
-        ChildSpec spec = Spec("postgres", ["--single", "-j", "-D", layout.Staged, "-c", "exit_on_error=on", "-c", "log_min_error_statement=panic", .. options, "--", database]);
-        // A marked program gets no input.
-        spec = spec with { WritesTo = null, Input = Encoding.UTF8.GetBytes($"{sql};\n\nSELECT 'all_' || 'done'") };
+        ChildSpec spec = Spec("postgres", ["--single", "-j", "-D", layout.Staged, "-c", "log_min_error_statement=panic", .. options, "--", database]);
+        // A marked program gets no input. After an error, the server skips the rest of the query and exits normally.
+        spec = spec with { WritesTo = null, Input = Encoding.UTF8.GetBytes($"{sql}; SELECT 'all_' || 'done'") };
         ToolResult result = await Tool.RunAsync(spec, cancellation: cancellation);
         return result.IsSuccess && result.Output.Contains("all_done", StringComparison.Ordinal) ? result.Output : throw new IOException($"PostgreSQL {to} failed: "
-            + (result.Output.Split('\n').LastOrDefault(CollectedLog.IsFatal) ?? result.Describe()));
+            + (result.Output.Split('\n').LastOrDefault(static line => CollectedLog.IsFatal(line) || line.Contains("ERROR:", StringComparison.Ordinal)) ?? result.Describe()));
     }
 
     /// <summary>An SQL expression for a text. No character of the text reaches the parser.</summary>

@@ -28,6 +28,10 @@ public sealed partial class RaftNode
             {
                 throw new IOException($"{address} did not answer within {ChunkLimit.TotalSeconds:0} s");
             }
+            catch (IOException error)
+            {
+                throw new IOException($"the copy from {address} failed: {ErrorText.Of(error)}", error);
+            }
             if (answer is not [1, ..]) throw new IOException($"{address} does not offer the file");
             if (answer.Length == 1) return;
             await target.WriteAsync(answer.AsMemory(1), cancellation);

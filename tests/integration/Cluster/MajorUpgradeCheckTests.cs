@@ -29,7 +29,7 @@ public sealed class MajorUpgradeCheckTests
             Directory.Delete(taken, recursive: true);
             // PostgreSQL 17 has removed this extension, and pg_upgrade refuses this type.
             await primary.SqlAsync("CREATE EXTENSION adminpack; CREATE TABLE stubborn (p regproc)");
-            await RefusedAsync("adminpack");
+            await RefusedAsync("the extension adminpack");
             await primary.SqlAsync("DROP EXTENSION adminpack");
             await cluster.CaughtUpAsync();
             await RefusedAsync("stubborn");
