@@ -50,7 +50,7 @@ internal sealed class ManualPage(string program, string version)
     private void Describe(Command command, string words)
     {
         Command[] below = [.. command.Subcommands.Where(static one => !one.Hidden).OrderBy(static one => one.Name, StringComparer.Ordinal)];
-        if (below.Length == 0)
+        if (below.Length == 0 || command.Options.Count > 0)
         {
             string usage = string.Join(' ', command.Arguments.Select(ClickHelp.Metavar).Prepend(words));
             text.Append($".SS {Quoted(usage)}\n");

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Text;
 using Patroni.Raft.Linux;
@@ -16,6 +17,7 @@ namespace Patroni.Raft.Postgres.Upgrades;
 public sealed class PgUpgrade
 {
     private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(20), StopPoll = TimeSpan.FromMilliseconds(20);
+    private readonly ConcurrentDictionary<int, ProcessActivity> servers = new();
     private readonly UpgradeLayout layout;
     private readonly int to;
 
@@ -153,6 +155,7 @@ public sealed class PgUpgrade
             {
                 Environment = spec.Environment.Concat(environment).ToDictionary(),
                 WritesTo = isCheck ? layout.Staged : Old.DataDir,
+                Progress = isCheck ? spec.Progress : new("pg_upgrade", Old.CheckpointLimit) { HasAdvanced = () => AreServersWorking() ? true : null },
                 // A crash of the old server would empty its unlogged tables.
                 BeforeKill = () => Task.WhenAll(StopAsync(layout.Staged), isCheck ? Task.CompletedTask : StopAsync(layout.Data)),
             }, cancellation: cancellation);
@@ -164,6 +167,10 @@ public sealed class PgUpgrade
             sockets.Delete(recursive: true);
         }
     }
+
+    /// <summary>pg_upgrade is idle while one of its servers runs a long statement, and the servers are not its descendants.</summary>
+    private bool AreServersWorking() => new[] { layout.Data, layout.Staged }.Select(PostmasterPidFile.Read).OfType<PostmasterPidFile>()
+        .Any(file => servers.GetOrAdd(file.Pid, static pid => new(pid, isServer: true)).HasAdvanced());
 
     /// <summary>Keeps the reports of pg_upgrade, which go with the working directory, and summarizes them.</summary>
     private string Explain(ToolResult result, bool isCheck)
@@ -209,8 +216,8 @@ public sealed class PgUpgrade
     {
         for (long end = BootClock.NowMs + (long)StopLimit.TotalMilliseconds; BootClock.NowMs < end; await Task.Delay(StopPoll))
         {
-            InstanceProcess[] servers = [.. InstanceProcesses.Scan(dataDir).All.Where(static process => process.IsServer)];
-            if (PostmasterPidFile.Read(dataDir) is not { } file || servers.All(server => server.Pid != file.Pid)) return;
+            InstanceProcess[] found = [.. InstanceProcesses.Scan(dataDir).All.Where(static process => process.IsServer)];
+            if (PostmasterPidFile.Read(dataDir) is not { } file || found.All(server => server.Pid != file.Pid)) return;
             if (file.State != PostmasterState.Stopping) Libc.Kill(file.Pid, Libc.SigInt);
         }
     }

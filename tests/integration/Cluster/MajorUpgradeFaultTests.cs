@@ -20,11 +20,12 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] = true;
         cluster.Document["bootstrap"]!["dcs"]!["synchronous_node_count"] = 2;
         cluster.Document["postgresql"]!["basebackup"] = new JsonArray(new JsonObject { ["checkpoint"] = "fast" });
+        cluster.Document["postgresql"]!["pg_ctl_timeout"] = 30;
         cluster.WriteFile();
         await cluster.FormAndRunAsync(async () =>
         {
             foreach (string victim in victims)
-                foreach (string step in victim == "pg_upgrade" ? ["pg_upgrade"] : Steps)
+                foreach (string step in victim.EndsWith("pg_upgrade") ? ["pg_upgrade"] : Steps)
                     await StrikeAsync(cluster, victim, step);
             Assert.Empty(cluster.Leftovers());
         });
@@ -45,12 +46,12 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         await Wait.UntilAsync($"the step {step}", async () => await OperationAsync() is { } now
             && ((string?)now["status"] != "running" || (string?)now["step"] == "members" || Array.IndexOf(Steps, (string?)now["step"]) >= Array.IndexOf(Steps, step)));
 
-        if (victim == "pg_upgrade")
+        if (victim.EndsWith("pg_upgrade"))
         {
             // The old server then runs for pg_upgrade, and must get a clean shutdown.
             await Wait.UntilAsync("pg_upgrade to start the old server", () => ProcessControl.PostmasterOf(primary.DataDirectory) is not null);
-            ProcessControl.Where(process => ProcessControl.WorkingIn(primary.DataDirectory + ".upgrade").Contains(process))
-                .ForEach(static process => ProcessControl.Signal(process, ProcessControl.SigKill));
+            foreach (int process in ProcessControl.WorkingIn(primary.DataDirectory + ".upgrade"))
+                ProcessControl.Signal(process, victim == "pg_upgrade" ? ProcessControl.SigKill : ProcessControl.SigStop);
         }
         else if (victim == "agent")
         {
@@ -78,7 +79,7 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         }
         else await cluster.VerifyAsync(writer);
         await cluster.AllRunAsync(From);
-        if (victim == "pg_upgrade") Assert.Equal(1, await primary.SqlAsync<long>("SELECT count(*) FROM fleeting"));
+        if (victim.EndsWith("pg_upgrade")) Assert.Equal(1, await primary.SqlAsync<long>("SELECT count(*) FROM fleeting"));
         await Wait.UntilAsync("the working directories to be deleted", () => cluster.Leftovers().Length == 0);
     }
 
@@ -95,7 +96,7 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
 public sealed class MajorUpgradePrimaryFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)
 {
     [Fact]
-    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() => StrikeEveryStepAsync("pg_upgrade", "agent", "primary");
+    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() => StrikeEveryStepAsync("pg_upgrade", "hung pg_upgrade", "agent", "primary");
 }
 
 public sealed class MajorUpgradeStandbyFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)

@@ -42,7 +42,8 @@ public sealed class ApplyInvariants
         {
             CheckNothingStale(before, envelope.Command);
             CheckElection(before, envelope, result);
-            CheckLineage(before, result.State);
+            // The timelines of two major versions are unrelated.
+            if (envelope.Command is not (CommitUpgrade or RollBackUpgrade)) CheckLineage(before, result.State);
         }
         outcomes.TryAdd(envelope.Id, result.Outcome);
     }
@@ -290,7 +291,12 @@ public sealed class ApplyInvariants
         (bool isLossAccepted, NodeName? candidate) = command is RequestHandover request
             ? (request.AcceptsDataLoss, request.Candidate)
             : (before.Handover is { AcceptsDataLoss: true }, before.Handover?.Candidate);
-        Assert.True(isCovered || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
+        // A member outside of the set has them too if it has the shutdown checkpoint, or more WAL than a member of the set.
+        Vacancy vacancy = before.Vacancy!;
+        bool isAhead = (vacancy.RequiredLsn.IsValid && winner.EndOfWal > vacancy.RequiredLsn)
+            || vacancy.Stands.Values.Any(other => before.Sync.Covers(other.Node, other.Incarnation) && other.Continuity == DataContinuity.Restarted
+                && other.EndOfWal < winner.EndOfWal);
+        Assert.True(isCovered || isAhead || (isLossAccepted && candidate == winner.Node), $"{winner} may miss commits of {before.Sync}");
         Assert.True(after.Leader == winner.Node && after.LeaderIncarnation == winner.Incarnation, $"{after} is not that of {winner}");
         if (before.FeatureLevel < FeatureLevels.SynchronousLevel || !isCovered)
         {

@@ -90,7 +90,7 @@ public sealed class ApplyProperties
         HashSet<Transition> taken = [];
         HashSet<string> withoutRow = [];
         var random = new Random(20_240_229);
-        for (int i = 0; i < 300; i++)
+        for (int i = 0; i < 550; i++)
         {
             invariants = new ApplyInvariants();
             ScriptPlayer.Play(new([.. Enumerable.Range(0, 150).Select(_ => random.Next())]), invariants.Check);

@@ -154,7 +154,16 @@ public sealed class ScriptPlayer
 
     private Command Next() => State is { Handover: { Kind: HandoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
         ? new HoldClients(Holder, State.Handover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
+        : (State.Operation is not null || State.Upgrade is { IsFinished: false }) && Pick(10) == 0 ? OfUpgrade()
         : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation() : OfLeadership();
+
+    private Command OfUpgrade()
+    {
+        if (State.Upgrade is { IsFinished: false } open) return Pick(5) == 0 ? new FinishUpgrade(open.Id + Pick(2)) : new RollBackUpgrade(open.Id);
+        NodeName reserve = AnyNode;
+        return new CommitUpgrade(AnyEpoch, new(State.Operation!.Id, 15, 17, State.SystemIdentifier, State.SystemIdentifier == 77 ? 78ul : 77,
+            new(new(1), AnyLsn), AnyLsn, [new(reserve, DataOf(reserve))], Rarely ? null : reserve, Rarely ? "/bin" : null, "{}"), "{}");
+    }
 
     private Command OfOperation()
     {

@@ -136,6 +136,12 @@ public sealed class CommandTableTests
             RequestConflict,   RequestConflict,   RequestConflict),
         [typeof(ReportTask)] = new(_ => new ReportTask(new(B, TestCluster.Report("b")), 1, TaskState.Done, ""),    StaleVersion,      StaleVersion,
             StaleVersion,      StaleVersion,      StaleVersion),
+        [typeof(CommitUpgrade)] = new(c => Upgrade(Epoch(c)),                                                      RequestConflict,   RequestConflict,
+            RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(RollBackUpgrade)] = new(_ => new RollBackUpgrade(1),                                               RequestConflict,   RequestConflict,
+            RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(FinishUpgrade)] = new(_ => new FinishUpgrade(1),                                                   RequestConflict,   RequestConflict,
+            RequestConflict,   RequestConflict,   RequestConflict),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };
@@ -185,6 +191,7 @@ public sealed class CommandTableTests
         (c => new StartOperation("kind", "{}", Step, Running(c) - 1, null), StaleVersion, Held),
         (c => new AdvanceOperation(Running(c) - 1, Step, null), StaleVersion, Held),
         (c => new EndOperation(Running(c) - 1, OperationStatus.Failed, "", null), StaleVersion, Held),
+        (c => Upgrade(Before(c)), StaleEpoch, [ClusterPhase.Led]),
         (c => new RaiseGeneration(c.State.Generation, ""), StaleVersion, Enum.GetValues<ClusterPhase>()),
     ];
 
@@ -235,6 +242,8 @@ public sealed class CommandTableTests
         Type[] wanted = [.. Commands().Where(static type => type.GetProperties().Any(NamesWhatWasSeen))];
         Assert.Empty(wanted.Except(covered).Select(static type => type.Name));
     }
+
+    private static CommitUpgrade Upgrade(Epoch epoch) => new(epoch, new(1, 15, 17, 1, 2, new(new(1), new(9)), new(9), [], null, null, "{}"), "{}");
 
     private static bool NamesWhatWasSeen(PropertyInfo property) =>
         property.PropertyType == typeof(Epoch) || property.PropertyType == typeof(VacancyId)

@@ -70,6 +70,29 @@ public sealed class OperationTests
     private static OperationStatus Status(TestCluster cluster) => cluster.State.Operations!.Value[^1].Status;
 
     [Theory]
+    [InlineData("""{"to":15}""", "{}", "a b c", "must be higher")]
+    [InlineData("""{"to":17,"reserve":"a"}""", "{}", "a b c", "cannot be the reserve")]
+    [InlineData("""{"to":17,"bin_dir":"bin"}""", "{}", "a b c", "absolute")]
+    [InlineData("""{"to":17}""", """{"pause":true}""", "a b c", "paused")]
+    [InlineData("""{"to":17}""", """{"standby_cluster":{"host":"far"}}""", "a b c", "standby cluster")]
+    [InlineData("""{"to":17}""", "{}", "a", "--no-reserve")]
+    [InlineData("""{"to":17}""", """{"synchronous_mode":true,"synchronous_mode_strict":true}""", "a b", "commits would block")]
+    public void An_upgrade_that_cannot_work_is_refused_with_the_reason(string parameters, string configuration, string members, string reason)
+    {
+        TestCluster cluster = Cluster(members: members);
+        cluster.Accept(new PatchConfig(configuration, 0));
+        Assert.Contains(reason, Assert.IsType<OperationPlan.Refused>(Plan(cluster, UpgradeParameters.Kind, parameters).Plan).Reason);
+    }
+
+    [Fact]
+    public void An_upgrade_is_refused_while_a_member_is_absent()
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(new ExpireMember(B, cluster.State.Members[B].LastTouchIndex));
+        Assert.Contains("raft remove b", Assert.IsType<OperationPlan.Refused>(Plan(cluster, UpgradeParameters.Kind, """{"to":17}""").Plan).Reason);
+    }
+
+    [Theory]
     [InlineData("", "")]
     [InlineData(Raise, "b c switchover:a")]
     [InlineData(Other, "b c switchover:a")]

@@ -34,7 +34,7 @@ public sealed partial class WaitingRuleTests
         "leader.unresponsive", "pause.diverged", "pause.low-limits", "pause.parallel-primary", "pause.writable-standby",
         "quorum.lost", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",
         "rejoin.wait-checkpoint", "resume.holder-unreachable", "reverted.leave-set", "standby.cut-off", "standby.diverged",
-        "standby.other-system", "standby.slot", "standby.unrecorded", "standby.wal-removed",
+        "standby.other-system", "standby.slot", "standby.unrecorded", "standby.wal-removed", "upgrade.reserve", "upgrade.switch-failed",
     ];
 
     /// <summary>The limit or the report lies outside of this node's decisions.</summary>
@@ -48,6 +48,8 @@ public sealed partial class WaitingRuleTests
         "raft.catching-up",
         // The reason is in the log of the election, where explain shows it.
         "election.declined",
+        // The operation's step has a deadline, and the job that is being cancelled has a limit.
+        "upgrade.hold", "upgrade.switch",
     ];
 
     public static TheoryData<string> Bounded => [.. WaitingCases.Bounded.Keys];

@@ -1,0 +1,107 @@
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Upgrades;
+using Patroni.Raft.StateMachine.Observations;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.Postgres;
+
+public sealed class UpgradeFilesTests : IDisposable
+{
+    private readonly string root = Directory.CreateTempSubdirectory().FullName;
+
+    public void Dispose() => Directory.Delete(root, recursive: true);
+
+    [Theory]
+    [InlineData("/var/lib/postgresql/15/main", "/var/lib/postgresql/18/main")]
+    [InlineData("/var/lib/pgsql/15/data", "/var/lib/pgsql/18/data")]
+    [InlineData("/usr/pgsql-15/bin", "/usr/pgsql-18/bin")]
+    [InlineData("/srv/pg15_data", "/srv/pg18_data")]
+    [InlineData("/data/node15/150/2015/15.4", "/data/node15/150/2015/15.4")]
+    public void A_path_follows_the_version_only_where_it_names_it(string path, string expected) => Assert.Equal(expected, UpgradeLayout.Versioned(path, 15, 18));
+
+    [Theory]
+    [InlineData("data_directory = '/pg/15/main'\r\n", "data_directory = '/pg/17/main'\r\n")]
+    [InlineData("ssl_key_file = '/pg/15/main/key' # Schl\u00fcssel", "ssl_key_file = '/pg/17/main/key' # Schl\u00fcssel")]
+    [InlineData("log_directory = '/pg/15/main-log:/mnt/pg/15/main'", "log_directory = '/pg/15/main-log:/mnt/pg/15/main'")]
+    [InlineData("a = 1\n  Old_Snapshot_Threshold=1\nb = 2", "a = 1\n# PostgreSQL 17 does not have this parameter:   Old_Snapshot_Threshold=1\nb = 2")]
+    [InlineData("force_parallel_mode on", "debug_parallel_query on")]
+    public void A_configuration_file_gets_the_new_paths_and_loses_removed_parameters(string text, string expected) =>
+        Assert.Equal(expected, new CarriedFiles(17, ("/pg/15/main", "/pg/17/main")).Translate(text));
+
+    [Fact]
+    public void Empty_pages_count_only_before_a_used_page()
+    {
+        byte[] pages = new byte[5 * 8192];
+        // The second page has an LSN, and the third has rows that were loaded without WAL.
+        (pages[8192], pages[(2 * 8192) + 12], pages[(3 * 8192) + 12]) = (1, 28, 24);
+        File.WriteAllBytes(Path.Combine(root, "16384"), pages);
+        Assert.Equal(3 * 8192, UpgradeManifest.UsedLength(Path.Combine(root, "16384")));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(100)]
+    public void A_truncated_or_damaged_manifest_is_refused(int bytes)
+    {
+        File.WriteAllBytes(Path.Combine(root, "manifest"), new byte[bytes]);
+        Assert.ThrowsAny<IOException>(() => UpgradeManifest.Verify(Path.Combine(root, "manifest"), 0));
+    }
+
+    [Fact]
+    public void Every_path_that_the_configuration_may_name_leads_to_the_version_in_effect()
+    {
+        UpgradeRecord record = UpgradeRecord.None.Moved("/15", "/17").Moved("/17", "/15").Moved("/15", "/18");
+        Assert.Equal(["/18", "/18", "/18", "/other"], new[] { "/15/", "/17", "/18", "/other" }.Select(record.Map));
+    }
+
+    [Fact]
+    public void Without_the_Raft_directory_the_copy_counts_only_for_the_same_data()
+    {
+        (string raft, string old, string moved) = (Make("raft"), Path.Combine(root, "15"), Path.Combine(root, "17"));
+        (UpgradeRecord.None.Moved(old, moved) with { System = 7 }).Write(raft, old);
+        Assert.Equal(moved, UpgradeRecord.Read(raft, old).Map(old));
+        File.WriteAllText(Path.Combine(raft, UpgradeRecord.FileName), "{}");
+        Assert.Throws<InvalidDataException>(() => UpgradeRecord.Read(raft, old));
+
+        Directory.Delete(raft, recursive: true);
+        Assert.Equal(old, UpgradeRecord.Read(raft, old).Map(old));
+        File.WriteAllBytes(Path.Combine(Make("17/global"), "pg_control"), BitConverter.GetBytes(7ul));
+        Assert.Equal(moved, UpgradeRecord.Read(raft, old).Map(old));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void An_interrupted_switch_is_completed_from_any_step(int done)
+    {
+        (string data, string aside) = (Make("data"), Path.Combine(root, "data.old-15"));
+        File.WriteAllText(Path.Combine(data, "PG_VERSION"), "15");
+        File.WriteAllText(Path.Combine(Make("data.upgrade/data"), "PG_VERSION"), "17");
+        DirectoryStep[] steps = [new(data, aside), new(Path.Combine(aside, "pg_wal"), "/wal.old-15", IsLink: true), new(data + ".upgrade/data", data)];
+        foreach (DirectoryStep step in steps[..done])
+        {
+            if (step.IsLink) File.CreateSymbolicLink(step.From, step.To);
+            else Directory.Move(step.From, step.To);
+        }
+
+        var user = new Credentials { Username = "postgres" };
+        var layout = new UpgradeLayout(new PostgresSettings
+        {
+            Name = new("a"),
+            Scope = "main",
+            DataDir = data,
+            StateDirectory = data + ".agent",
+            ConnectAddress = new("a", 5432),
+            PgPass = "",
+            Superuser = user,
+            Replication = user,
+        });
+        VersionSwitch.Complete(new() { Stage = UpgradeStage.Switching, Steps = [.. steps], Next = UpgradeRecord.None }, layout);
+        Assert.Equal(["17", "15"], new[] { data, aside }.Select(static directory => File.ReadAllText(Path.Combine(directory, "PG_VERSION"))));
+        Assert.Equal([data, aside], Directory.GetDirectories(root).Order(StringComparer.Ordinal));
+    }
+
+    private string Make(string directory) => Directory.CreateDirectory(Path.Combine(root, directory)).FullName;
+}
