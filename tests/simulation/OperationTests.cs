@@ -11,7 +11,7 @@ public sealed class OperationTests
         "restore: restart-primary replicas")]
     [InlineData("SiteOperations", "demote-cluster: stop-primary follow", "promote-cluster: catch-up check-remote promote")]
     [InlineData("Upgrades", "upgrade: check catch-up stop-primary pg_upgrade copy-manifest start-primary members",
-        "upgrade-rollback: stop-primary promote-reserve members", "upgrade-finish: commit members")]
+        "upgrade-rollback: check-reserve stop-primary promote-reserve members", "upgrade-finish: commit members")]
     public void Every_step_survives_the_loss_of_the_client_the_Raft_leader_and_its_member(string plot, params string[] kinds)
     {
         HashSet<string> missing = [.. from kind in kinds.Select(kind => kind.Split(": "))

@@ -73,6 +73,8 @@ public static class ParameterCheck
     public static IReadOnlyList<ConfigurationProblem> OfFile(NodeConfiguration node)
     {
         if (node.Postgresql is null || DynamicConfiguration.Parse(node.Bootstrap.DynamicJson).Configuration is not { } first) return [];
+        // bootstrap.dcs was written for the version with which the cluster began.
+        if (!node.Postgresql.Upgrade.Paths.IsEmpty) first = DynamicConfiguration.Default;
         var settings = AgentSettings.ForPostgres(node, first);
         var own = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         var ofCluster = Refused(Of(first.Postgresql).ToDictionary(static set => set.Key, set => OnNode(own, set.Key, set.Value)));

@@ -81,7 +81,17 @@ public sealed record ScheduledSwitchoverInfo(string At = "", string? From = null
 /// <summary>The key <c>raft</c> of the cluster.</summary>
 public sealed record ClusterDetails(
     [Doc("Insecure settings of members; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null,
-    [Doc("The running operation; absent when there is none.")] OperationInfo? Operation = null);
+    [Doc("The running operation; absent when there is none.")] OperationInfo? Operation = null,
+    [Doc("The major upgrade that is committed and not finished; absent when there is none.")] UpgradeInfo? Upgrade = null);
+
+/// <summary>A major upgrade that waits for <c>upgrade finish</c>.</summary>
+public sealed record UpgradeInfo(
+    int From,
+    int To,
+    bool RolledBack,
+    [Doc("The system identifier of the version in effect.")] string DatabaseSystemIdentifier,
+    string NextStep,
+    [Doc("The member that is kept for a rollback.")] string? Reserve = null);
 
 /// <summary>An insecure setting, and the members that have the setting.</summary>
 public sealed record WarningInfo(string Code, string Message, IReadOnlyList<string> Members);

@@ -26,7 +26,9 @@ public sealed record StateResponse(
     int FeatureLevel = 0,
     [Doc("The last applied index of the Raft log.")] long Revision = 0,
     IReadOnlyDictionary<string, PeerInfo>? Peers = null,
-    StandbyClusterInfo? StandbyCluster = null);
+    StandbyClusterInfo? StandbyCluster = null,
+    [Doc("The running operation, in the format of the Raft snapshot.")] JsonElement? Operation = null,
+    [Doc("The latest major upgrade, in the format of the Raft snapshot.")] JsonElement? Upgrade = null);
 
 /// <summary>The WAL positions of the leader and of the replication slots, in bytes.</summary>
 public sealed record LeaderStatusInfo(

@@ -35,6 +35,9 @@ internal static class ClusterDocument
             group member.Name.Value by code into members
             select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members]));
         OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow) : null;
+        UpgradeInfo? upgrade = state.Upgrade is { IsFinished: false } open
+            ? new(open.From, open.To, open.IsRolledBack, $"{state.SystemIdentifier}", open.NextStep, open.KeptReserve?.Value)
+            : null;
         return new(
             Members: [.. state.Members.Values.Select(member => BuildMember(snapshot, member, leaderLsn))],
             Pause: Omitted.IfFalse(state.Settings.Pause),
@@ -42,7 +45,7 @@ internal static class ClusterDocument
                 ? new(at, request.Leader?.Value, request.Candidate?.Value)
                 : null,
             Scope: snapshot.Scope,
-            Raft: warnings is null && operation is null ? null : new(warnings, operation));
+            Raft: warnings is null && operation is null && upgrade is null ? null : new(warnings, operation, upgrade));
     }
 
     /// <summary>Patroni writes a known lag before its position, and an unknown lag after its position.</summary>

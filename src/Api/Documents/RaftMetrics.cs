@@ -33,6 +33,7 @@ internal sealed class RaftMetrics
     private readonly Gauge fenced;
     private readonly Gauge operation;
     private readonly Gauge operationFailed;
+    private readonly Gauge upgradeUnfinished;
     private readonly Gauge problem;
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
@@ -78,6 +79,7 @@ internal sealed class RaftMetrics
         operation = make.CreateGauge("patroni_raft_operation", "Value is 1 for the running operation. Absent while none runs.",
             labelNames: ["kind", "step"]);
         operationFailed = make.CreateGauge("patroni_raft_operation_failed", "Value is 1 if the newest operation failed, 0 otherwise.");
+        upgradeUnfinished = make.CreateGauge("patroni_raft_upgrade_unfinished", "Value is 1 while a major upgrade waits for 'upgrade finish', 0 otherwise.");
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if a manual fence keeps PostgreSQL stopped on this node, 0 otherwise.");
         problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
         diskTrouble = make.CreateGauge(
@@ -137,6 +139,7 @@ internal sealed class RaftMetrics
     {
         foreach (string[] labels in operation.GetAllLabelValues().ToArray()) operation.RemoveLabelled(labels);
         if (state.Operation is { } running) operation.WithLabels(running.Kind, running.Step.Name).Set(1);
+        upgradeUnfinished.Set(state.Upgrade is { IsFinished: false } ? 1 : 0);
         operationFailed.Set(state.Operations is [.., { Status: OperationStatus.Failed }] ? 1 : 0);
     }
 

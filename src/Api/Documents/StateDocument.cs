@@ -33,7 +33,9 @@ internal static class StateDocument
             peer.RaftAddress, peer.ApiUrl, peer.Kind == PeerKind.Witness ? "witness" : "data", Omitted.IfTrue(!peer.IsNonVoter))),
         StandbyCluster: state.Settings.Remote is { } remote
             ? new(remote.Host, remote.SlotName, site?.Receiver, site?.LagBytes is null ? null : site.Timeline.Value, site?.LagBytes)
-            : null);
+            : null,
+        Operation: state.Operation is { } operation ? JsonSerializer.SerializeToElement(operation with { By = null }, StateJson.Default.Operation) : null,
+        Upgrade: state.Upgrade is { } upgrade ? JsonSerializer.SerializeToElement(upgrade, StateJson.Default.MajorUpgrade) : null);
 
     public static IReadOnlyDictionary<string, string> Failsafe(ClusterState state) =>
         state.FailsafeTopology.ToDictionary(static entry => entry.Key.Value, static entry => entry.Value);

@@ -54,7 +54,9 @@ public sealed class ClusterClient : IDisposable
         var answer = await Api.TryGetAsync(Api.Nodes[0], "/cluster", cancellation) ?? await Api.GetAsync("/cluster", cancellation);
         var cluster = answer.Require<ClusterResponse>();
         var view = Learn(cluster);
-        view = ClusterView.From(cluster, status?.DatabaseSystemIdentifier ?? await LeadersIdentifierAsync(view, cancellation));
+        // The reserve of a major upgrade has the old version's identifier.
+        view = ClusterView.From(cluster,
+            cluster.Raft?.Upgrade?.DatabaseSystemIdentifier ?? status?.DatabaseSystemIdentifier ?? await LeadersIdentifierAsync(view, cancellation));
         return view with
         {
             Scope = view.Scope.Length > 0 ? view.Scope : Scope ?? "",

@@ -33,6 +33,8 @@ public static class ReplicatedState
                 AppliedIndex = state.Revision,
                 Config = new(SettingJson.Write(config), state.ConfigVersion),
                 Sync = sync.Deserialize(Json.SyncState)!,
+                Operations = state.Operation?.Deserialize(Json.Operation) is { } running ? [running] : null,
+                Upgrade = state.Upgrade?.Deserialize(Json.MajorUpgrade),
                 Handover = state.Failover is { } request ? Handover(request) : null,
                 Members = members.Values.Select(Member).ToImmutableSortedDictionary(static member => member.Name, static member => member),
                 Peers = peers.Select(static peer => Peer(peer.Key, peer.Value))

@@ -64,7 +64,8 @@ public static class MemberTable
             MemberFormat.Tsv =>
                 string.Concat(rows.Select(r => r.Select(v => Text(v, format)).ToArray()).Prepend(columns).Select(r => string.Join('\t', r) + "\n")),
             _ => Framed(view, columns, rows, format, colors) + Notes(view) + ServiceInfo(view.Document)
-                + (view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n" : ""),
+                + (view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n"
+                    : view.Document.Raft?.Upgrade is { } open ? $" Note: {open.NextStep}\n" : ""),
         };
     }
 

@@ -1,9 +1,9 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Serialization.Metadata;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
-using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
@@ -14,16 +14,16 @@ internal static class UpgradeVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var to = new Option<int?>("--to") { Description = "The new major version, such as 18", HelpName = "VERSION", CustomParser = Values.WholeNumber<int>("--to") };
+        var to = new Option<string?>("--to") { Description = "The new major version, such as 18", HelpName = "VERSION" };
         var reserve = new Option<string?>("--reserve") { Description = "The standby that keeps the old version for a rollback", HelpName = "MEMBER" };
         var noReserve = new Option<bool>("--no-reserve") { Description = "Upgrade every standby at once. Only a backup then leads back" };
         var binDir = new Option<string?>("--bin-dir") { Description = "The directory of the new programs on every member, if it is not the usual one", HelpName = "DIR" };
         var timeout = new Option<string?>("--timeout") { Description = "How long each step may take (default: 30min)", HelpName = "SECONDS" };
-        var (check, force) = (OperationDisplay.Check(), ClusterVerb.Force());
+        var (name, check, force) = (ClusterVerb.ClusterName(), OperationDisplay.Check(), ClusterVerb.Force());
 
         async Task<int> RunAsync<T>(ParseResult parsed, string kind, T parameters, JsonTypeInfo<T> json, string question, CancellationToken stop)
         {
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, null, stop);
+            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
             var operations = new OperationClient(cluster);
             OperationDisplay.Plan(await operations.StartAsync(view, kind, parameters, json, isCheck: true, stop), terminal);
@@ -42,17 +42,20 @@ internal static class UpgradeVerbs
             return await OperationDisplay.WaitAsync(operations, operation, terminal, stop);
         }
 
-        var rollback = new Command("rollback", "Return to the old version on the reserve standby. Every write since the upgrade is lost") { check, force };
+        var rollback = new Command("rollback", "Return to the old version on the reserve standby. Every write since the upgrade is lost")
+            { name, check, force };
         rollback.SetAction((parsed, stop) => RunAsync(parsed, UpgradeRollbackParameters.Kind, new(), OperationParameters.Default.UpgradeRollbackParameters,
             "roll back the upgrade of {0}, and lose those writes", stop));
-        var finish = new Command("finish", "Upgrade the reserve standby, and delete the data of the version that is not in effect") { check, force };
+        var finish = new Command("finish", "Upgrade the reserve standby, and delete the data of the version that is not in effect") { name, check, force };
         finish.SetAction((parsed, stop) => RunAsync(parsed, UpgradeFinishParameters.Kind, new(), OperationParameters.Default.UpgradeFinishParameters,
             "finish the upgrade of {0}", stop));
 
-        var upgrade = new Command("upgrade", "Upgrade the cluster to a new major version of PostgreSQL") { to, check, reserve, noReserve, binDir, timeout, force, rollback, finish };
+        var upgrade = new Command("upgrade", "Upgrade the cluster to a new major version of PostgreSQL")
+            { name, to, check, reserve, noReserve, binDir, timeout, force, rollback, finish };
         upgrade.SetAction((parsed, stop) =>
         {
-            int major = parsed.GetValue(to) ?? throw new CliException("Name the new version with --to, or use 'upgrade rollback' or 'upgrade finish'.");
+            if (!int.TryParse(parsed.GetValue(to), NumberStyles.None, CultureInfo.InvariantCulture, out int major))
+                throw new CliException("Name the new major version, as in 'upgrade --to 18', or use 'upgrade rollback' or 'upgrade finish'.");
             var goal = new UpgradeParameters(major, parsed.GetValue(reserve), parsed.GetValue(noReserve), parsed.GetValue(binDir));
             return RunAsync(parsed, UpgradeParameters.Kind, goal with { Timeout = RestartVerb.Seconds(parsed, timeout) ?? goal.Timeout },
                 OperationParameters.Default.UpgradeParameters, $"upgrade {{0}} to PostgreSQL {major}", stop);

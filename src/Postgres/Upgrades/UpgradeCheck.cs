@@ -40,6 +40,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         if (layout.Data.AsSpan().ContainsAny("\"'$`\\\n")) problems.Add($"pg_upgrade cannot handle the special characters in {layout.Data}");
         Conclude();
         findings.Add(data == layout.Data ? $"the data directory keeps the path {Old.DataDir}" : $"the data directory moves to {data}");
+        if (config != Old.ConfigDir?.TrimEnd('/')) findings.Add($"the configuration is copied to {config}");
     }
 
     /// <summary>Runs the other checks, and returns the findings for the operator.</summary>
@@ -118,7 +119,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             foreach (RefusedParameter refused in after.Refused.Where(refused => before.Refused.All(known => known.Name != refused.Name)))
             {
                 if (!RemovedParameters.IsGone(refused.Name, to)) problems.Add($"PostgreSQL {to} rejects the parameter {refused}");
-                else if (!dynamic.Postgresql.Parameters.ContainsKey(refused.Name)) Note($"PostgreSQL {to} does not have {refused.Name}, so the agent leaves it out");
+                else if (!dynamic.Postgresql.Parameters.ContainsKey(refused.Name)) Note($"PostgreSQL {to} does not have {refused.Name}, so the agent leaves it out; remove it from the node's file");
             }
         }
         foreach (string file in new[] { new UserFiles(Old).Present, Path.Combine(Old.DataDir, "postgresql.auto.conf") })
@@ -127,7 +128,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             IEnumerable<string> known = (before?.LeftOut ?? []).Select(static line => line.Split(": ")[0]);
             foreach (string line in ((await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation))?.LeftOut ?? []).ExceptBy(known, static line => line.Split(": ")[0]))
             {
-                if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to)) Note($"PostgreSQL {to} does not have {name} ({place}), so the agent leaves it out");
+                if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to)) Note($"PostgreSQL {to} does not have {name} ({place}), so the agent "
+                    + (name == "force_parallel_mode" ? "renames it to debug_parallel_query" : "leaves it out"));
                 else problems.Add($"PostgreSQL {to} rejects {line}");
             }
         }

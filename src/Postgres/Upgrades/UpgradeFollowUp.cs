@@ -53,7 +53,7 @@ public static class UpgradeFollowUp
         {
             cancellation.ThrowIfCancellationRequested();
             if (used.Any(path => (path + "/").StartsWith(directory + "/", StringComparison.Ordinal)) || !InstanceProcesses.Scan(directory).All.IsEmpty)
-                throw new IOException($"{directory} is in use, and was not deleted");
+                throw new IOException($"{directory} is in use, and was not deleted; stop the server that runs in it");
             UpgradeLayout.Delete(directory);
         }
     }

@@ -136,8 +136,8 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
     {
         string? old = Old.ConfigDir?.TrimEnd('/');
         if (old is null || config is null || config == old) return config;
-        // The agent created the directory that a rollback leaves. The old version's directory belongs to the operator.
-        if (upgrade.IsRolledBack) setAside.Add(old);
+        // The next upgrade needs this path. The directory is never deleted, because the operator may have added files.
+        if (upgrade.IsRolledBack && Directory.Exists(old)) steps.Add(new(old, FreePath($"{old}.rolled-back")));
         if (!UpgradeLayout.IsMissingOrEmpty(config) || !Directory.Exists(old)) return config;
         files.OfConfiguration(old, config + ".upgrade");
         Rename(config + ".upgrade", config, isVacated: false);
@@ -178,9 +178,14 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
 
     private string Aside(string directory, int major)
     {
-        string path = $"{directory}.old-{major}";
-        for (int number = 2; Path.Exists(path); number++) path = $"{directory}.old-{major}-{number}";
-        setAside.Add(path);
+        setAside.Add(FreePath($"{directory}.old-{major}"));
+        return setAside[^1];
+    }
+
+    private static string FreePath(string wanted)
+    {
+        string path = wanted;
+        for (int number = 2; Path.Exists(path); number++) path = $"{wanted}-{number}";
         return path;
     }
 }

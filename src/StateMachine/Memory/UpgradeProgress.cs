@@ -29,6 +29,10 @@ internal static class UpgradeProgress
                 return FailureOf(ActionKind.Upgrade) is { } failure ? Failed(failure)
                     : own.Id == id && own.Stage == UpgradeStage.Prepared ? Pending
                     : Failed("pg_upgrade was interrupted");
+            case TaskKind.ConfirmReserve:
+                return view.Data is PresentData kept && kept.SystemIdentifier == view.State.Upgrade?.OldSystem
+                    ? (TaskState.Done, "", default)
+                    : Failed((view.Data as UnusableData)?.Reason ?? "it no longer has the data of the old version");
             case TaskKind.FetchManifest:
                 return OfFetch(task, view, id);
             case TaskKind.ChangeVersion or TaskKind.Analyze when view.State.Upgrade is { } upgrade:
@@ -52,14 +56,17 @@ internal static class UpgradeProgress
     private static (TaskState, string, TaskResult) OfChange(MemberTask task, NodeView view, MajorUpgrade upgrade)
     {
         UpgradeObservation own = view.Observed.Upgrade;
-        UpgradeOutcome? FailureOf(UpgradeJob job) => own.Outcomes.GetValueOrDefault(new(job, upgrade.Id)) is { Succeeded: false } failed ? failed : null;
+        UpgradeOutcome? FailureOf(UpgradeJob work) => own.Outcomes.GetValueOrDefault(new(work, upgrade.Id)) is { Succeeded: false } failed ? failed : null;
         if (task.Kind == TaskKind.Analyze && OfJob(own, new(UpgradeJob.Analyze, upgrade.Id)) is { Item1: not TaskState.Done } analysis) return analysis;
         if ((FailureOf(UpgradeJob.Hook) ?? FailureOf(UpgradeJob.RemoveOld)) is { } failure) return Failed($"{failure.Text}. The agent keeps trying");
         bool runs = view.Server is PrimaryServer or StandbyServer { IsStreaming: true } or StandbyServer { AppliesLate: true }
             || (view.Server is StandbyServer && view.Traits.NoStream);
+        // The finish changes the version only of the reserve.
+        bool isNews = !upgrade.IsFinished || (upgrade.Reserve == view.Self && !upgrade.IsRolledBack);
+        UpgradeJob job = task.Kind == TaskKind.Analyze ? UpgradeJob.Analyze : UpgradeJob.Switch;
         return !runs || view.IsBusy || own.Running is not null || own.IsBehind(view.State, view.Data) || own.AwaitsHook || (upgrade.IsFinished && own.HasOldData)
             ? Pending
-            : (TaskState.Done, own.Outcomes.GetValueOrDefault(new(task.Kind == TaskKind.Analyze ? UpgradeJob.Analyze : UpgradeJob.Switch, upgrade.Id))?.Text ?? "", default);
+            : (TaskState.Done, isNews ? own.Outcomes.GetValueOrDefault(new(job, upgrade.Id))?.Text ?? "" : "", default);
     }
 
     private static (TaskState, string, TaskResult) OfJob(UpgradeObservation own, UpgradeOrder order) =>

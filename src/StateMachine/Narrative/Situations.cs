@@ -33,6 +33,9 @@ public static class Situations
         };
         if (state is { Vacancy: not null, Upgrade.KeptReserve: { } reserve })
             reasons.Add($"if no upgraded member can take over, 'patroni-raft upgrade rollback' promotes the reserve {reserve}, and loses the writes since the upgrade");
+        else if (state is { Vacancy: not null, Upgrade: { IsRolledBack: true, IsFinished: false } undone })
+            reasons.Add($"the upgrade was rolled back, and only {undone.Reserve} and its clones have the data of PostgreSQL {undone.From}");
+        else if (state is { Operation: null, Upgrade.IsFinished: false }) reasons.Add(state.Upgrade.NextStep);
         if (state.Leadership is not Led)
             foreach (Member member in state.Members.Values) AddProblems(member, reasons);
         return new(kind, text, reasons.ToImmutable()) { Failover = failover };

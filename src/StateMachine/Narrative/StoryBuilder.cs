@@ -222,7 +222,7 @@ internal sealed class StoryBuilder
             ClosedBy = electedRecord is { } record && elected!.Vacancy.Index > 0
                 ? (record.Index == lastAnswerIndex ? ElectionEnd.Answered : ElectionEnd.Waited)
                 : null,
-            Decision = elected is null ? null : WinningRule.Of(elected.Winner, elected.Candidates),
+            Decision = elected is null || upgrade is not null ? null : WinningRule.Of(elected.Winner, elected.Candidates),
             Phases = Phases(),
             OutageNote = primaryLost is { HasWritten: true, Opening: { Reason: VacancyReason.Stalled, FormerHolder: var stalled } }
                 ? $"Clients were also without service during the stall of {stalled}, before the time without a primary began."

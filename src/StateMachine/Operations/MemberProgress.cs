@@ -45,6 +45,7 @@ internal static class MemberProgress
             { Kind: TaskKind.CheckRemote } => "check the remote primary",
             { Kind: TaskKind.PrepareUpgrade } => "finish its checks",
             { Kind: TaskKind.StopPrimary or TaskKind.StepDown } => "stop PostgreSQL",
+            { Kind: TaskKind.ConfirmReserve } => "confirm that it can take over",
             { Kind: TaskKind.RunUpgrade } => "finish pg_upgrade",
             { Kind: TaskKind.FetchManifest } => "replay the shutdown checkpoint and copy the manifest",
             { Kind: TaskKind.ChangeVersion } => $"run PostgreSQL {state.Upgrade?.Major}",

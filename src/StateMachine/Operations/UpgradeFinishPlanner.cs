@@ -27,7 +27,12 @@ internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishPar
         return new OperationPlan.Ready(new("commit", ReinitPlanner.CloneMs), [.. reserve, $"Delete the data of PostgreSQL {other} on every member"])
         {
             With = new FinishUpgrade(upgrade.Id),
-            Warnings = [upgrade.IsRolledBack ? "the writes that the rollback gave up are deleted for good" : "afterwards, only a backup leads back to the old version"],
+            Warnings =
+            [
+                upgrade.IsRolledBack ? "the writes that the rollback gave up are deleted for good" : "afterwards, only a backup leads back to the old version",
+                .. state.Members.Values.Where(static member => member is not { Presence: MemberPresence.Alive, Fence: null })
+                    .Select(static member => $"{member.Name} is down or fenced, and does its part when it returns"),
+            ],
         };
     }
 

@@ -37,7 +37,7 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
         if (parameters.To is < 13 or > 99) return Invalid($"--to must be a major version of PostgreSQL, such as 18, but is {parameters.To}");
         if (UpgradeRequest.WhyNotNow(state) is { } obstacle) return NotReady($"cannot upgrade: {obstacle}");
         if (state.Upgrade is { IsFinished: false } open)
-            return NotReady($"the upgrade from PostgreSQL {open.From} to {open.To} is not finished. Run 'patroni-raft upgrade finish' first");
+            return NotReady($"cannot upgrade yet: {open.NextStep}");
         if (state.Leadership is not Led led || state.Members.GetValueOrDefault(led.Lease.Holder) is not { } leader)
             return NotReady("cannot upgrade: the cluster has no primary");
         int from = leader.Report.ServerVersion / 10_000;
@@ -46,7 +46,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
 
         ImmutableArray<NodeName> candidates = UpgradeRequest.Candidates(state);
         if (parameters.Reserve is { } named && !candidates.Any(node => node.Value == named))
-            return Invalid($"'{named}' cannot be the reserve: choose a streaming standby that can be promoted");
+            return Invalid($"'{named}' cannot be the reserve: only a streaming standby that can be promoted qualifies"
+                + (candidates.IsEmpty ? "" : $" ({string.Join(", ", candidates.Order())})"));
         if (candidates.IsEmpty && !parameters.NoReserve)
             return NotReady("no standby can be the reserve for a rollback. Add a standby, or take a backup and use --no-reserve");
         parameters = parameters with { From = from, Reserve = parameters.NoReserve ? null : parameters.Reserve ?? candidates[0].Value };

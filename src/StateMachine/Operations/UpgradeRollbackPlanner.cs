@@ -22,7 +22,10 @@ public sealed record UpgradeRollbackParameters(double Timeout = 300)
 /// <summary>Returns to the old major version. The primary releases its lease as usual, and the reserve then wins an election.</summary>
 internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbackParameters>(OperationParameters.Default.UpgradeRollbackParameters)
 {
-    private const string Promote = "promote-reserve";
+    private const string Check = "check-reserve", Promote = "promote-reserve";
+
+    /// <summary>How long the reserve may take to confirm. An agent that has just stopped still counts as alive for <c>ttl</c>.</summary>
+    private const long ConfirmMs = 5_000;
 
     public override string Kind => UpgradeRollbackParameters.Kind;
 
@@ -35,7 +38,8 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         if (CheckTimeout(parameters.Timeout) is { } invalid) return invalid;
         if (state.Operation is { Kind: UpgradeParameters.Kind } running && state.Upgrade?.Id != running.Id)
             return new OperationPlan.Refused(OutcomeCode.IllegalTransition, "the upgrade is not committed yet. 'patroni-raft operation cancel' rolls it back without any loss");
-        if (state.Upgrade is not { IsRolledBack: false } upgrade) return NotReady("the cluster has no upgrade to roll back");
+        if (state.Upgrade is not { IsRolledBack: false } upgrade)
+            return NotReady(state.Upgrade is null ? "the cluster has no upgrade to roll back" : "the last upgrade is already rolled back");
         if (upgrade.KeptReserve is not { } reserve)
             return NotReady($"the upgrade to PostgreSQL {upgrade.To} {(upgrade.IsFinished ? "is finished" : "has no reserve standby")}, so only a backup leads back");
         if (WhyNotNow(state, upgrade, reserve) is { } obstacle) return NotReady($"cannot roll back: {obstacle}");
@@ -45,9 +49,9 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         string lost = string.Create(CultureInfo.InvariantCulture,
             $"the rollback loses every write since the upgrade at {TimeText.Utc(upgrade.UnixMs)}. The cluster has written {written / 1048576d:0.#} MB of WAL since then");
         bool blocks = state.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off };
-        return new OperationPlan.Ready(StopStep(state, Milliseconds(parameters.Timeout)),
+        return new OperationPlan.Ready(ConfirmStep(Check, reserve),
         [
-            $"Stop PostgreSQL {upgrade.To} on every member, and keep its data until 'upgrade finish'",
+            $"Stop PostgreSQL {upgrade.To} on every member, and keep its data in DATA_DIR.old-{upgrade.To} until 'upgrade finish'",
             $"Promote {reserve} on PostgreSQL {upgrade.From}",
             $"Clone the other members from {reserve}. No failover is possible until the first clone is complete",
         ])
@@ -64,16 +68,26 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
                 ?? new Succeed($"the cluster runs PostgreSQL {upgrade.From}. 'patroni-raft upgrade finish' deletes the data of PostgreSQL {upgrade.To}");
         }
         if (WhyNotNow(state, upgrade, reserve) is { } obstacle) return new Fail(obstacle);
-        if (state.Leader is not { } leader) return new Advance(new(Promote, step.TimeoutMs) { Node = reserve }, new RollBackUpgrade(upgrade.Id));
-        return step.TaskOf(leader) is null ? new Advance(StopStep(state, step.TimeoutMs)) : MemberProgress.AwaitTasks(step, state) ?? new Wait("the lease to end");
+        // The reserve confirms before the primary stops, and again before the commit, after which no other member can lead.
+        bool confirms = step.TaskOf(reserve) is not null;
+        if (confirms && MemberProgress.AwaitTasks(step, state) is { } unconfirmed) return unconfirmed;
+        long timeoutMs = Milliseconds(parameters.Timeout);
+        if (state.Leader is { } leader)
+        {
+            return step.TaskOf(leader) is null
+                ? new Advance(new(UpgradeRollbackParameters.StopStep, timeoutMs) { Node = leader, Tasks = [new(leader, TaskKind.StepDown)] })
+                : MemberProgress.AwaitTasks(step, state) ?? new Wait("the lease to end");
+        }
+        return confirms
+            ? new Advance(new(Promote, timeoutMs) { Node = reserve }, new RollBackUpgrade(upgrade.Id))
+            : new Advance(ConfirmStep(UpgradeRollbackParameters.StopStep, reserve));
     }
 
     public override OperationUndo Undo(Operation operation, ClusterState state) => new(state.Upgrade is { IsRolledBack: true } upgrade
         ? $"The rollback is committed, so the members continue to move to PostgreSQL {upgrade.From}. Check 'patroni-raft list'."
         : "The cluster stays on the new version.");
 
-    private static OperationStep StopStep(ClusterState state, long timeoutMs) => new(UpgradeRollbackParameters.StopStep, timeoutMs)
-    { Node = state.Leader, Tasks = state.Leader is { } leader ? [new(leader, TaskKind.StepDown)] : [] };
+    private static OperationStep ConfirmStep(string name, NodeName reserve) => new(name, ConfirmMs) { Node = reserve, Tasks = [new(reserve, TaskKind.ConfirmReserve)] };
 
     private static string? WhyNotNow(ClusterState state, MajorUpgrade upgrade, NodeName reserve) =>
         state.Members.GetValueOrDefault(reserve) is not { Presence: MemberPresence.Alive, Report: var report } ? $"the agent of the reserve {reserve} is not reporting"

@@ -41,6 +41,13 @@ public sealed record MajorUpgrade(
     /// <summary>The system identifier that is not in effect. Data that has it never leads.</summary>
     [JsonIgnore] public ulong OtherSystem => IsRolledBack ? NewSystem : OldSystem;
 
+    /// <summary>What the operator has to do while the upgrade is not finished.</summary>
+    [JsonIgnore]
+    public string NextStep => IsRolledBack
+        ? $"the upgrade to PostgreSQL {To} was rolled back; 'patroni-raft upgrade finish' deletes the data of that version"
+        : $"the upgrade from PostgreSQL {From} to {To} is not finished; run 'patroni-raft upgrade finish'"
+            + (Reserve is { } reserve ? $", or 'upgrade rollback' to promote the reserve {reserve}" : "");
+
     /// <summary>The member that is being kept for a rollback, or null.</summary>
     [JsonIgnore] public NodeName? KeptReserve => IsRolledBack || IsFinished ? null : Reserve;
 }

@@ -150,6 +150,8 @@ public enum TaskKind
     Analyze,
     /// <summary>Stop the primary and release the lease.</summary>
     StepDown,
+    /// <summary>Confirm that the reserve still has the old version's data.</summary>
+    ConfirmReserve,
 }
 
 /// <summary>The states of a task. The numbers are part of the wire format.</summary>

@@ -63,6 +63,8 @@ public static class ProblemCodes
     public const string Unclassified = "unclassified";
     /// <summary>After a change of the major version, the member does not use the WAL archive yet.</summary>
     public const string UpgradeHook = "upgrade.hook";
+    /// <summary>The data of the other major version cannot be deleted.</summary>
+    public const string UpgradeCleanup = "upgrade.cleanup";
     /// <summary>A change of <c>raft.voter</c> cannot take effect yet.</summary>
     public const string VotePending = "vote.pending";
     /// <summary>A wait that the node cannot end by itself takes too long.</summary>

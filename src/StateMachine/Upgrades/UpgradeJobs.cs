@@ -40,10 +40,18 @@ internal static class UpgradeJobs
             ?? (own.HasOldData && state.Upgrade is { IsFinished: true } ? UntilDone(UpgradeJob.RemoveOld, upgrade) : null);
     }
 
-    /// <summary>That the member keeps away from the WAL archive, and why; null if it does not.</summary>
-    public static MemberProblem? Problem(NodeObservation world) => !world.Upgrade.AwaitsHook ? null : new(ProblemCodes.UpgradeHook,
-        "the member does not use the WAL archive until postgresql.post_upgrade has succeeded"
-            + (world.Upgrade.Outcomes.GetValueOrDefault(new(UpgradeJob.Hook, world.State.Upgrade?.Id ?? world.Upgrade.Id)) is { Succeeded: false } failed ? $": {failed.Text}" : ""));
+    /// <summary>That the member keeps away from the WAL archive, or cannot delete files of an upgrade; otherwise null.</summary>
+    public static MemberProblem? Problem(NodeObservation world)
+    {
+        UpgradeObservation own = world.Upgrade;
+        string? FailureOf(UpgradeJob job, long? id) => own.Outcomes.GetValueOrDefault(new(job, id ?? own.Id)) is { Succeeded: false } failed ? failed.Text : null;
+        if (own.AwaitsHook)
+        {
+            return new(ProblemCodes.UpgradeHook, "the member does not use the WAL archive until postgresql.post_upgrade has succeeded"
+                + (FailureOf(UpgradeJob.Hook, world.State.Upgrade?.Id) is { } failure ? $": {failure}" : ""));
+        }
+        return (own.HasOldData ? FailureOf(UpgradeJob.RemoveOld, world.State.Upgrade?.Id) : null) is { } kept ? new(ProblemCodes.UpgradeCleanup, kept) : null;
+    }
 
     /// <summary>The primary's hook prepares the archive, so a standby's hook comes after it. A standby that is promoted before then runs it as the primary.</summary>
     private static bool MayRunHook(NodeView view) => view.Server is PrimaryServer

@@ -17,7 +17,7 @@ public sealed class MajorVersionTests
         await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm with { Scope = "main" }, 13, 15, "postgresql/13/main-ha");
         using var product = new ProductOnPath("patroni-raft");
         string page = (await File.ReadAllTextAsync(RunbookTests.PathOf("upgrades.md"))).Replace("15", "13").Replace("17", "15")
-            .Replace("/etc/patroni-raft", product.Directory);
+            .Replace("/etc/patroni-raft", product.Directory).Replace("/var/lib/", cluster.Nodes[0].Directory + "/").Replace("/usr/lib/", cluster.Root + "/");
         Prepare(cluster, product, page);
         IReadOnlyList<RunbookStep> steps = Runbook.Read(page);
         Task TypeAsync(string part) => RunAsync(cluster, product, steps.Single(step => step.Command.Contains(part)));
@@ -42,11 +42,22 @@ public sealed class MajorVersionTests
             await TypeAsync("--check");
             await TypeAsync("--to 15 --force");
             await TypeAsync("--type=full backup");
-            await cluster.Nodes[0].SqlAsync("DROP TABLE kept");
+            await cluster.Nodes[0].SqlAsync("ALTER TABLE kept RENAME TO given_up");
+            Assert.Contains("upgrade finish", (await cluster.CommandAsync("list")).Output);
+
+            // The reserve still counts as alive, and the primary must not stop for it.
+            int postmaster = cluster.Nodes[0].PostmasterId();
+            cluster.Nodes[2].KillAgent();
+            await cluster.UpgradeAsync(1, "rollback");
+            Assert.Equal(postmaster, cluster.Nodes[0].PostmasterId());
+            cluster.Nodes[2].Start();
+            await Wait.UntilAsync("the reserve's agent", () => cluster.Nodes[2].PassesAsync("/liveness"));
 
             await TypeAsync("upgrade rollback");
             await cluster.AllRunAsync(13);
             await RunAsync(cluster, product, new(0, "pgbackrest --stanza=main check", []));
+            foreach (string part in new[] { "pg_ctl start", "pg_dump", "pg_ctl stop" }) await TypeAsync(part);
+            Assert.Contains("given_up", await File.ReadAllTextAsync(Path.Combine(product.Directory, "lost.sql")));
             await TypeAsync("upgrade finish");
             Assert.Empty(cluster.Leftovers());
             foreach (TestNode node in cluster.Nodes) Assert.Equal(1000, await node.SqlAsync<long>("SELECT count(*) FROM kept"));
@@ -89,6 +100,7 @@ public sealed class MajorVersionTests
     private static async Task RunAsync(TestCluster cluster, ProductOnPath product, RunbookStep step)
     {
         (int code, string shown) = await product.BashAsync(step.Command, 600, new() { ["PGBACKREST_CONFIG"] = SettingsOf(cluster, await cluster.PrimaryAsync()) });
+        cluster.FindData();
         Assert.True(code == 0, $"upgrades.md:{step.Line}: '{step.Command}' ended with {code}: {shown}");
         if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference)
             Assert.Fail($"upgrades.md:{step.Line} shows something else.\n{difference}\nall of it:\n{shown}");
