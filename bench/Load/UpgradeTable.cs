@@ -22,7 +22,8 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
             + "| Sent to a standby | Runs with a failed statement |\n|---|---|---|---|---|---|---|---|---|");
         foreach (var row in runs.GroupBy(static run => run.Scale))
         {
-            double Median(Func<Run, double> figure) => row.Select(figure).Order().ToArray() is var all ? (all[(all.Length - 1) / 2] + all[all.Length / 2]) / 2 : 0;
+            double Median(Func<Run, double> figure) =>
+                row.Select(figure).Order().ToArray() is var all ? (all[(all.Length - 1) / 2] + all[all.Length / 2]) / 2 : 0;
             var (bare, pause, bytes) = (Median(static run => run.Bare), Median(static run => run.Pause), Median(static run => run.Bytes));
             Console.WriteLine($"| {bytes / 1e6:0} MB | {row.Count()} | {bare:0.00} s | {pause:0.00} s | {pause / bare:0.00} | {row.Max(static run => run.Pause):0.00} s "
                 + $"| {Median(static run => run.Streams):0.00} s | {100 * Median(static run => run.Sent) / bytes:0.00} % | {row.Count(static run => run.HasFailed)} |");
@@ -48,7 +49,8 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
             var streams = 0.0;
             var (gaps, hasFailed) = await load.MeasureAsync(cluster, $"Upgrade at scale {scale}, bare {bare:0.000} s", async _ =>
             {
-                var upgrade = cluster.CommandAsync("upgrade", "--to", to, "--bin-dir", newPrograms, "--reserve", cluster.Nodes.Last(node => node != primary).Name, "--force");
+                var upgrade = cluster.CommandAsync("upgrade", "--to", to, "--bin-dir", newPrograms, "--reserve",
+                    cluster.Nodes.Last(node => node != primary).Name, "--force");
                 async Task UntilAsync(string what, NodeAddress node, Func<JsonNode, bool> condition) => await Wait.UntilAsync(what, async () =>
                     upgrade.IsFaulted || ((await Rest.SendAsync(HttpMethod.Get, $"http://{node.Api}/patroni")).Json is { } status && condition(status)), 600);
                 await UntilAsync("the primary to stop", primary, static status => (string?)status["state"] != "running");
@@ -77,14 +79,17 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
             if (printed.ExitCode != 0) throw new InvalidOperationException($"{program} failed: {printed}");
         }
 
-        Task StartAsync(string programs, string data) => RunAsync(programs, "pg_ctl", "start", "-D", data, "-l", "log", "-o", $"-p {port} -k {place} -c shared_buffers=1GB");
-        await RunAsync(workplace.PostgresBin, "pg_basebackup", "-D", old, "--checkpoint=fast", "-d", $"host={primary.Host} port={primary.PostgresPort} user=replicator");
+        Task StartAsync(string programs, string data) =>
+            RunAsync(programs, "pg_ctl", "start", "-D", data, "-l", "log", "-o", $"-p {port} -k {place} -c shared_buffers=1GB");
+        await RunAsync(workplace.PostgresBin, "pg_basebackup", "-D", old, "--checkpoint=fast", "-d",
+            $"host={primary.Host} port={primary.PostgresPort} user=replicator");
         await RunAsync(newPrograms, "initdb", "-D", made, "-U", "postgres", "--data-checksums", "--encoding=UTF8", "--locale=C");
         await StartAsync(workplace.PostgresBin, old);
         await RunAsync(workplace.PostgresBin, "psql", "-X", "-h", place, "-p", $"{port}", "-U", "postgres", "-c", "CHECKPOINT");
         var began = Stopwatch.GetTimestamp();
         await RunAsync(workplace.PostgresBin, "pg_ctl", "stop", "-D", old);
-        await RunAsync(newPrograms, "pg_upgrade", "--link", $"--jobs={Environment.ProcessorCount}", "-U", "postgres", "-b", workplace.PostgresBin, "-d", old, "-D", made);
+        await RunAsync(newPrograms, "pg_upgrade", "--link", $"--jobs={Environment.ProcessorCount}", "-U", "postgres", "-b", workplace.PostgresBin, "-d", old,
+            "-D", made);
         await StartAsync(newPrograms, made);
         var seconds = Stopwatch.GetElapsedTime(began).TotalSeconds;
         await RunAsync(newPrograms, "pg_ctl", "stop", "-D", made);

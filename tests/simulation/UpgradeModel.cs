@@ -58,12 +58,15 @@ internal sealed class UpgradeModel(World world, SimNode node)
                 return "PostgreSQL does not answer";
             case UpgradeJob.Fetch:
                 SimNode primary = world.NodeOf(state.Operation!.Step.Tasks[0].Node)!;
-                if (!primary.AgentUp || !world.CanReach(node, primary) || primary.Upgrade.Seen.Stage != UpgradeStage.Converted) return "the primary does not answer";
+                if (!primary.AgentUp || !world.CanReach(node, primary) || primary.Upgrade.Seen.Stage != UpgradeStage.Converted)
+                    return "the primary does not answer";
                 (staged, Seen) = (primary.Upgrade.staged, Seen with { Stage = UpgradeStage.Fetched });
                 break;
             case UpgradeJob.Discard:
                 Discard(state);
                 break;
+            case UpgradeJob.Confirm when !Pg.HasData || Pg.SystemIdentifier != state.Upgrade!.OldSystem:
+                return "it no longer has the data of the old version";
             case UpgradeJob.Hook:
                 Seen = Seen with { AwaitsHook = false };
                 break;

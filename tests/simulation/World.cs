@@ -251,7 +251,8 @@ internal sealed class World
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
         if (upstream.Pg.IsWalledOff) return false;
         // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
-        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
+        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades && upstream.Pg is { State: Processes.Stopping, WasWritable: true }
+            && standby.Pg.IsStreaming;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;

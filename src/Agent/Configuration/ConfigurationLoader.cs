@@ -85,7 +85,8 @@ public static class ConfigurationLoader
         var node = NodeConfigurationReader.Read(local, request.Witness, source, request.BaseDirectory, [.. notices]);
         try
         {
-            return new(node with { Postgresql = node.Postgresql?.After(UpgradeRecord.Read(node.Raft.DataDirectory, node.Postgresql.DataDirectory)) }, [], notices);
+            return new(node with { Postgresql = node.Postgresql?.After(UpgradeRecord.Read(node.Raft.DataDirectory, node.Postgresql.DataDirectory)) }, [],
+                notices);
         }
         catch (InvalidDataException error)
         {

@@ -27,7 +27,8 @@ public sealed partial class ActionExecutor
     /// The stop after which another cluster makes the timelines. What archive_command does not take then would be missing over there, so the primary is
     /// started again.
     /// </summary>
-    private async Task<ActionOutcome> StopForGoodAsync(bool isPrepared, Func<ClusterState, bool> isWithdrawn, ActionContext context, CancellationToken cancellation)
+    private async Task<ActionOutcome> StopForGoodAsync(bool isPrepared, Func<ClusterState, bool> isWithdrawn, ActionContext context,
+        CancellationToken cancellation)
     {
         ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, isPrepared: isPrepared, awaitsArchive: true,
             isWithdrawn: isWithdrawn);

@@ -31,7 +31,8 @@ internal sealed partial class UpgradeManager
     {
         (this.voter, log) = (voter, voter.Loggers.CreateLogger<UpgradeManager>());
         record = voter.Configuration.Current.Postgresql!.Upgrade;
-        voter.Raft.SharedFile = id => record is { Stage: UpgradeStage.Converted } own && own.Id == id ? new UpgradeLayout(instance().Settings).ManifestFile : null;
+        voter.Raft.SharedFile = id =>
+            record is { Stage: UpgradeStage.Converted } own && own.Id == id ? new UpgradeLayout(instance().Settings).ManifestFile : null;
     }
 
     /// <summary>Whether the paths or the programs have changed, so that everything that serves the instance must be made again.</summary>
@@ -86,7 +87,8 @@ internal sealed partial class UpgradeManager
             findings = await DispatchAsync(order, instance, state, cancellation);
             return ActionOutcome.Ok;
         });
-        if (outcome.Failure is not null && cancellation.IsCancellationRequested) return new("the operation was cancelled");
+        if (outcome.Failure is not null && cancellation.IsCancellationRequested)
+            return new("the agent interrupted the job, because it is shutting down or the operation has ended");
         ImmutableInterlocked.Update(ref outcomes, known => known.SetItem(order, new(outcome.Failure is null, outcome.Failure ?? findings, BootClock.NowMs)));
         if (findings.Length > 0) LogFindings(findings.ReplaceLineEndings("; "));
         return outcome;
@@ -102,7 +104,7 @@ internal sealed partial class UpgradeManager
                 await DiscardAsync(layout, state);
                 var check = new UpgradeCheck(layout, asked!.From, asked.To);
                 check.CheckPaths();
-                Store(own => own with { Id = order.Id, Stage = UpgradeStage.Prepared, To = asked.To });
+                Store(own => own with { Id = order.Id, Stage = UpgradeStage.Prepared, To = asked.To, System = state.SystemIdentifier });
                 return await check.RunAsync(asked.BinDir, state.Settings, cancellation);
             case UpgradeJob.Convert:
                 PgUpgrade tool = await PgUpgrade.OfAsync(layout, asked!.From, asked.To, asked.BinDir, cancellation);
@@ -125,6 +127,10 @@ internal sealed partial class UpgradeManager
                 return "";
             case UpgradeJob.Analyze:
                 return await UpgradeFollowUp.AnalyzeAsync(instance.Settings, state.Upgrade!.Major, cancellation);
+            case UpgradeJob.Confirm:
+                DirectoryState found = await DataDirectory.InspectAsync(instance.Settings, cancellation);
+                if (found is not DirectoryState.Valid valid) throw new IOException(found.Describe());
+                return valid.Control.SystemIdentifier == state.Upgrade!.OldSystem ? "" : throw new IOException("it no longer has the data of the old version");
             default:
                 UpgradeFollowUp.RemoveOld(layout, record, cancellation);
                 Store(static own => own with { OldDirectories = [] });

@@ -44,7 +44,8 @@ internal static class OperationText
             ("Step deadline", operation.Deadline is { } deadline ? ApiTime.Text(deadline) : null),
             ("Ended", operation.Ended is { } ended ? ApiTime.Text(ended) : null), ("Result", operation.Result),
         ];
-        return $"{Title(operation)}\n" + string.Concat(lines.Where(static line => line.Value is not null).Select(static line => $"  {line.Label + ":",-15}{line.Value}\n"))
+        return $"{Title(operation)}\n"
+            + string.Concat(lines.Where(static line => line.Value is not null).Select(static line => $"  {line.Label + ":",-15}{line.Value}\n"))
             + Findings(operation);
     }
 }

@@ -17,29 +17,34 @@ internal static class UpgradeVerbs
         var to = new Option<string?>("--to") { Description = "The new major version, such as 18", HelpName = "VERSION" };
         var reserve = new Option<string?>("--reserve") { Description = "The standby that keeps the old version for a rollback", HelpName = "MEMBER" };
         var noReserve = new Option<bool>("--no-reserve") { Description = "Upgrade every standby at once. Only a backup then leads back" };
-        var binDir = new Option<string?>("--bin-dir") { Description = "The directory of the new programs on every member, if it is not the usual one", HelpName = "DIR" };
+        var binDir = new Option<string?>("--bin-dir")
+        {
+            Description = "The directory of the new programs on every member, if it is not the usual one",
+            HelpName = "DIR"
+        };
         var timeout = new Option<string?>("--timeout") { Description = "How long each step may take (default: 30min)", HelpName = "SECONDS" };
         var (name, check, force) = (ClusterVerb.ClusterName(), OperationDisplay.Check(), ClusterVerb.Force());
 
-        async Task<int> RunAsync<T>(ParseResult parsed, string kind, T parameters, JsonTypeInfo<T> json, string question, CancellationToken stop)
+        async Task<int> RunAsync<T>(ParseResult parsed, string kind, T parameters, JsonTypeInfo<T> json, string question, CancellationToken cancellation)
         {
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), cancellation);
             using var opened = cluster;
             var operations = new OperationClient(cluster);
-            OperationDisplay.Plan(await operations.StartAsync(view, kind, parameters, json, isCheck: true, stop), terminal);
+            OperationDisplay.Plan(await operations.StartAsync(view, kind, parameters, json, isCheck: true, cancellation), terminal);
             if (kind == UpgradeParameters.Kind)
             {
                 terminal.Output.WriteLine("Checking every member:");
-                var checks = await operations.StartAsync(view, UpgradeParameters.CheckKind, parameters, json, isCheck: false, stop);
-                await OperationDisplay.WaitAsync(operations, checks.Operation!, terminal, stop);
+                var checks = await operations.StartAsync(view, UpgradeParameters.CheckKind, parameters, json, isCheck: false, cancellation);
+                await OperationDisplay.WaitAsync(operations, checks.Operation!, terminal, cancellation);
             }
             if (parsed.GetValue(check)) return 0;
-            if (!parsed.GetValue(force) && !terminal.Confirm($"Are you sure you want to {string.Format(null, question, view.Scope)}?")) throw new CliException("Aborted");
+            if (!parsed.GetValue(force) && !terminal.Confirm($"Are you sure you want to {string.Format(null, question, view.Scope)}?"))
+                throw new CliException("Aborted");
 
-            OperationInfo operation = (await operations.StartAsync(view, kind, parameters, json, isCheck: false, stop)).Operation!;
+            OperationInfo operation = (await operations.StartAsync(view, kind, parameters, json, isCheck: false, cancellation)).Operation!;
             terminal.Output.WriteLine($"{OperationText.Title(operation)} started, and continues if you interrupt this command. "
                 + $"To follow it again, run: patroni-raft operation wait {operation.Id}");
-            return await OperationDisplay.WaitAsync(operations, operation, terminal, stop);
+            return await OperationDisplay.WaitAsync(operations, operation, terminal, cancellation);
         }
 
         var rollback = new Command("rollback", "Return to the old version on the reserve standby. Every write since the upgrade is lost")

@@ -15,7 +15,8 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
     /// <summary>Fills a data directory. The member keeps its incarnation, because it keeps every commit.</summary>
     public void OfData(string from, string to) => Carry(from, to, static entry => entry.Name is DataIncarnation.FileName
         || !(entry.Name is "base" or "global" or "PG_VERSION" or "lost+found" or "current_logfiles" or "backup_manifest"
-            || (entry is DirectoryInfo && entry.Name.StartsWith("pg_", StringComparison.Ordinal) && entry.Name != "pg_log") || Transient().IsMatch(entry.Name)));
+            || (entry is DirectoryInfo && entry.Name.StartsWith("pg_", StringComparison.Ordinal) && entry.Name != "pg_log")
+            || Transient().IsMatch(entry.Name)));
 
     /// <summary>Fills a separate configuration directory.</summary>
     public void OfConfiguration(string from, string to) => Carry(from, to, static entry => !Transient().IsMatch(entry.Name));

@@ -44,9 +44,11 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             FROM pg_database WHERE datname = 'template0'
             """, cancellation)).FirstOrDefault() ?? throw new IOException("the database template0 does not exist");
         var cluster = new OldCluster(first[0] == "true", first[1], first[2], first[3], first[4]);
-        foreach (string[] row in await QueryAsync(settings, "SELECT name, setting, coalesce(sourcefile, '') FROM pg_settings WHERE setting <> ''", cancellation))
+        foreach (string[] row in await QueryAsync(settings, "SELECT name, setting, coalesce(sourcefile, '') FROM pg_settings WHERE setting <> ''",
+            cancellation))
             cluster.Settings[row[0]] = (row[1], row[2]);
-        foreach (string[] row in await QueryAsync(settings, "SELECT slot_name::text, plugin::text FROM pg_replication_slots WHERE slot_type = 'logical'", cancellation))
+        foreach (string[] row in await QueryAsync(settings, "SELECT slot_name::text, plugin::text FROM pg_replication_slots WHERE slot_type = 'logical'",
+            cancellation))
         {
             cluster.LogicalSlots.Add(row[0]);
             cluster.Modules.Add(row[1]);

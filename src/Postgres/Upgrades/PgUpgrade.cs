@@ -64,7 +64,8 @@ public sealed class PgUpgrade
             + "-c logging_collector=off -c shared_buffers=128MB -c huge_pages=off" + (old.MajorVersion >= 17 ? " -c synchronized_standby_slots=" : "");
         await RunAsync(["--old-datadir", layout.Data, "--old-options", options], [], isCheck: false, cancellation);
         // pg_upgrade copies logical slots only from version 17 on. A slot that is created after the start would miss the first changes.
-        foreach (PermanentSlot slot in slots.Where(slot => slot.IsLogical && old.MajorVersion < 17 && Directory.Exists(Path.Combine(layout.Data, "pg_replslot", slot.Name))))
+        foreach (PermanentSlot slot in slots.Where(slot =>
+            slot.IsLogical && old.MajorVersion < 17 && Directory.Exists(Path.Combine(layout.Data, "pg_replslot", slot.Name))))
         {
             await RunSqlAsync(slot.Database, $"SELECT pg_create_logical_replication_slot({Text(slot.Name)}, {Text(slot.Plugin)}"
                 + $"{(to >= FeedCopies.CopyingMajor ? ", failover => true" : "")})", [], cancellation);
@@ -78,8 +79,8 @@ public sealed class PgUpgrade
     /// <summary>Creates the empty new cluster with the properties of the old one.</summary>
     internal async Task InitializeAsync(ControlData old, OldCluster cluster, CancellationToken cancellation)
     {
-        List<string> arguments = ["--pgdata", layout.Staged, "--username", Old.Superuser.Username, "--auth=trust", "--locale=C", $"--encoding={cluster.Encoding}",
-            $"--lc-collate={cluster.Collate}", $"--lc-ctype={cluster.Ctype}", $"--wal-segsize={old.WalSegmentSizeBytes >> 20}"];
+        List<string> arguments = ["--pgdata", layout.Staged, "--username", Old.Superuser.Username, "--auth=trust", "--locale=C",
+            $"--encoding={cluster.Encoding}", $"--lc-collate={cluster.Collate}", $"--lc-ctype={cluster.Ctype}", $"--wal-segsize={old.WalSegmentSizeBytes >> 20}"];
         if (old.DataChecksums) arguments.Add("--data-checksums");
         else if (to >= 18) arguments.Add("--no-data-checksums");
         if (File.GetUnixFileMode(layout.Data).HasFlag(UnixFileMode.GroupRead)) arguments.Add("--allow-group-access");
@@ -94,7 +95,8 @@ public sealed class PgUpgrade
             .Where(static parameter => !EnforcedParameters.IsAgentOnly(parameter.Key))
             .Concat(Old.Parameters.Where(static parameter => parameter.Key.Contains('.') || parameter.Key == "max_active_replication_origins"))
             .Concat(cluster.Libraries);
-        File.AppendAllLines(Path.Combine(layout.Staged, "postgresql.conf"), parameters.Select(static pair => $"{pair.Key} = {PostgresqlConf.Quote(pair.Value)}"));
+        File.AppendAllLines(Path.Combine(layout.Staged, "postgresql.conf"),
+            parameters.Select(static pair => $"{pair.Key} = {PostgresqlConf.Quote(pair.Value)}"));
     }
 
     /// <summary>
@@ -121,8 +123,9 @@ public sealed class PgUpgrade
         // A marked program gets no input. After an error, the server skips the rest of the query and exits normally.
         spec = spec with { WritesTo = null, Input = Encoding.UTF8.GetBytes($"{sql}; SELECT 'all_' || 'done'") };
         ToolResult result = await Tool.RunAsync(spec, cancellation: cancellation);
-        return result.IsSuccess && result.Output.Contains("all_done", StringComparison.Ordinal) ? result.Output : throw new IOException($"PostgreSQL {to} failed: "
-            + (result.Output.Split('\n').LastOrDefault(static line => CollectedLog.IsFatal(line) || line.Contains("ERROR:", StringComparison.Ordinal)) ?? result.Describe()));
+        if (result.IsSuccess && result.Output.Contains("all_done", StringComparison.Ordinal)) return result.Output;
+        string? error = result.Output.Split('\n').LastOrDefault(static line => CollectedLog.IsFatal(line) || line.Contains("ERROR:", StringComparison.Ordinal));
+        throw new IOException($"PostgreSQL {to} failed: {error ?? result.Describe()}");
     }
 
     /// <summary>An SQL expression for a text. No character of the text reaches the parser.</summary>
@@ -149,11 +152,12 @@ public sealed class PgUpgrade
         DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
         try
         {
-            ChildSpec spec = Spec("pg_upgrade", [.. arguments, "--link", "--old-bindir", layout.BinDir, "--new-bindir", New.BinDir, "--new-datadir", layout.Staged,
+            ChildSpec spec = Spec("pg_upgrade",
+                [.. arguments, "--link", "--old-bindir", layout.BinDir, "--new-bindir", New.BinDir, "--new-datadir", layout.Staged,
                 "--username", Old.Superuser.Username, "--socketdir", sockets.FullName, $"--jobs={Math.Min(Environment.ProcessorCount, 8)}"]);
             ToolResult result = await Tool.RunAsync(spec with
             {
-                Environment = spec.Environment.Concat(environment).ToDictionary(),
+                Environment = spec.Environment.Concat(environment).Append(new("PGOPTIONS", SessionOptions.Of(layout.Data))).ToDictionary(),
                 WritesTo = isCheck ? layout.Staged : Old.DataDir,
                 Progress = isCheck ? spec.Progress : new("pg_upgrade", Old.CheckpointLimit) { HasAdvanced = () => AreServersWorking() ? true : null },
                 // A crash of the old server would empty its unlogged tables.
@@ -179,7 +183,8 @@ public sealed class PgUpgrade
         string[] files = [.. Directory.GetFiles(layout.Work), .. Directory.Exists(output) ? Directory.GetFiles(output, "*", SearchOption.AllDirectories) : []];
         string[] lists = [.. files.Where(static file => file.EndsWith(".txt", StringComparison.Ordinal))];
         // The check tries to start a server in its stand-in directory, which always fails.
-        string[] logs = [.. files.Where(file => file.EndsWith(".log", StringComparison.Ordinal) && !(isCheck && file.EndsWith("server.log", StringComparison.Ordinal)))];
+        string[] logs = [.. files.Where(file =>
+            file.EndsWith(".log", StringComparison.Ordinal) && !(isCheck && file.EndsWith("server.log", StringComparison.Ordinal)))];
         File.WriteAllLines(log, logs.Concat(lists)
             .Select(static file => $"==> {Path.GetFileName(file)} <==\n{DurableFile.Tail(file, 1 << 16)}").Prepend(result.Output));
         string[] lines = result.Output.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
@@ -190,7 +195,9 @@ public sealed class PgUpgrade
                 .Where(static line => line.Contains(": error: ", StringComparison.Ordinal) || line.Contains("FATAL:", StringComparison.Ordinal)).Take(2))
             .Concat(lists.SelectMany(static list => File.ReadLines(list).Take(6)));
         string text = string.Join(' ', cause.SelectMany(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)));
-        return $"{(result.Exit is { Code: not null } ? text[..Math.Min(text.Length, 900)] : result.Error ?? result.Exit.ToString())} (see {log})";
+        // The server's error follows the statement that caused it.
+        if (text.Length > 900) text = $"{text[..450]} ... {text[^450..]}";
+        return $"{(result.Exit is { Code: not null } ? text : result.Error ?? result.Exit.ToString())} (see {log})";
     }
 
     private ChildSpec Spec(string program, IReadOnlyList<string> arguments) => new()

@@ -68,13 +68,16 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         await tool.InitializeAsync(control, cluster, cancellation);
         await TryServerAsync(tool, cluster, cancellation);
         Conclude();
+        if (cluster.IsStandby && cluster.Settings.GetValueOrDefault(ServerConfiguration.ApplyDelay).Value is not (null or "0"))
+            findings.Add("this standby replays with a delay, so it is cloned after the upgrade, and its delayed data is deleted by 'upgrade finish'");
         if (cluster.IsStandby) UpgradeLayout.Delete(layout.Staged);
         else
         {
             await tool.CheckAsync(cancellation);
             DescribeSlots(cluster, dynamic);
             double seconds = 4 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
-            findings.Insert(0, string.Create(CultureInfo.InvariantCulture, $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "
+            findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
+                $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "
                 + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
         }
         return string.Join('\n', findings);
@@ -114,7 +117,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         foreach (PostgresSettings role in new[] { Old.In(isReplica: false), Old.In(isReplica: true) })
         {
             ImmutableSortedDictionary<string, string> parameters = role.Parameters.SetItems(role.RecoveryConf);
-            ParameterVerdict before = await ParameterTrial.RunAsync(Old, parameters, cancellation), after = await ParameterTrial.RunAsync(next, parameters, cancellation);
+            ParameterVerdict before = await ParameterTrial.RunAsync(Old, parameters, cancellation),
+                after = await ParameterTrial.RunAsync(next, parameters, cancellation);
             if (after.NotTried is { } reason) problems.Add($"PostgreSQL {to} cannot be run: {reason}");
             foreach (RefusedParameter refused in after.Refused.Where(refused => before.Refused.All(known => known.Name != refused.Name)))
             {
@@ -126,10 +130,12 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         {
             UserFileVerdict? before = await UserFileTrial.RunAsync(Old, from, file, isReplaced: false, cancellation);
             IEnumerable<string> known = (before?.LeftOut ?? []).Select(static line => line.Split(": ")[0]);
-            foreach (string line in ((await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation))?.LeftOut ?? []).ExceptBy(known, static line => line.Split(": ")[0]))
+            foreach (string line in ((await UserFileTrial.RunAsync(next, to, file, isReplaced: false, cancellation))?.LeftOut ?? [])
+                .ExceptBy(known, static line => line.Split(": ")[0]))
             {
-                if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to)) Note($"PostgreSQL {to} does not have {name} ({place}), so the agent "
-                    + (name == "force_parallel_mode" ? "renames it to debug_parallel_query" : "leaves it out"));
+                if (line.Split(": ") is [var place, var name, ..] && RemovedParameters.IsGone(name, to))
+                    Note($"PostgreSQL {to} does not have {name} ({place}), so the agent "
+                        + (name == "force_parallel_mode" ? "renames it to debug_parallel_query" : "leaves it out"));
                 else problems.Add($"PostgreSQL {to} rejects {line}");
             }
         }
@@ -180,7 +186,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
                 RAISE WARNING '{Marker}PostgreSQL {to} rejects line % of pg_hba.conf: %', rule.line_number, rule.error;
             END LOOP; END $$
             """, ["-c", $"hba_file={cluster.Settings["hba_file"].Value}"], cancellation);
-        problems.AddRange(log.Split('\n').Select(static line => line.Split(Marker, 2)).Where(static parts => parts.Length == 2).Select(static parts => parts[1]));
+        problems.AddRange(log.Split('\n').Select(static line => line.Split(Marker, 2)).Where(static parts => parts.Length == 2)
+            .Select(static parts => parts[1]));
     }
 
     private void DescribeSlots(OldCluster cluster, DynamicConfiguration dynamic)
@@ -188,7 +195,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         foreach (string slot in cluster.LogicalSlots)
         {
             findings.Add(from >= 17 ? $"the logical slot {slot} is copied if its consumer has read all changes when the primary stops; otherwise the upgrade rolls back"
-                : dynamic.PermanentSlots.Any(permanent => permanent.Name == slot) ? $"the logical slot {slot} is created again, and loses the changes that its consumer has not read"
+                : dynamic.PermanentSlots.Any(permanent => permanent.Name == slot)
+                    ? $"the logical slot {slot} is created again, and loses the changes that its consumer has not read"
                 : $"the logical slot {slot} is lost, because pg_upgrade copies logical slots only from PostgreSQL 17 on");
         }
     }

@@ -39,7 +39,8 @@ public static class UpgradeFollowUp
         }
         List<string> findings = ["the planner statistics are rebuilt"];
         await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings,
-            "SELECT quote_ident(name), installed_version, default_version FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1", cancellation))
+            "SELECT quote_ident(name), installed_version, default_version FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1",
+                cancellation))
             findings.AddRange(rows.Select(row => $"in the database {database}, run ALTER EXTENSION {row[0]} UPDATE (from {row[1]} to {row[2]})"));
         return string.Join('\n', findings);
     }
@@ -48,7 +49,8 @@ public static class UpgradeFollowUp
     /// <exception cref="IOException">One is in use again, or cannot be deleted.</exception>
     public static void RemoveOld(UpgradeLayout layout, UpgradeRecord record, CancellationToken cancellation)
     {
-        string?[] used = [layout.Data, layout.Wal, layout.Old.ConfigDir, layout.Old.StateDirectory, .. layout.Tablespaces.Select(static tablespace => tablespace.Location)];
+        string?[] used = [layout.Data, layout.Wal, layout.Old.ConfigDir, layout.Old.StateDirectory,
+            .. layout.Tablespaces.Select(static tablespace => tablespace.Location)];
         foreach (string directory in record.OldDirectories)
         {
             cancellation.ThrowIfCancellationRequested();

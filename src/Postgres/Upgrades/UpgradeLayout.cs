@@ -47,12 +47,15 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
             ? [Path.TrimEndingDirectorySeparator(named)]
             : [.. new[] { Versioned(BinDir, from, to), $"/usr/lib/postgresql/{to}/bin", $"/usr/pgsql-{to}/bin" }.Distinct()];
         foreach (PostgresSettings candidate in places.Select(place => Old with { BinDir = place }))
-            if (File.Exists(candidate.Binary("postgres")) && (await ServerBinaries.MajorVersionAsync(candidate, cancellation)).Version == to) return candidate.BinDir;
-        throw new IOException($"PostgreSQL {to} was not found in {string.Join(" or ", places)}. Install it on every member, or name its directory with --bin-dir");
+            if (File.Exists(candidate.Binary("postgres")) && (await ServerBinaries.MajorVersionAsync(candidate, cancellation)).Version == to)
+                return candidate.BinDir;
+        throw new IOException($"PostgreSQL {to} was not found in {string.Join(" or ", places)}. Install it on every member"
+            + (named is null ? ", or name its directory with --bin-dir" : ""));
     }
 
     /// <summary>The directory of the programs in use. A directory in PATH often has only links to them.</summary>
-    internal string BinDir => Old.BinDir.Length > 0 ? Path.TrimEndingDirectorySeparator(Old.BinDir) : Path.GetDirectoryName(Resolve(Old.Binary("postgres"))) ?? "";
+    internal string BinDir => Old.BinDir.Length > 0 ? Path.TrimEndingDirectorySeparator(Old.BinDir)
+        : Path.GetDirectoryName(Resolve(Old.Binary("postgres"))) ?? "";
 
     /// <summary>The data directory and the separate configuration directory of another version. A path stays if a setting depends on it.</summary>
     internal (string Data, string? Config) PathsOf(int from, int to)

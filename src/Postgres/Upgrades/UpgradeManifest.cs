@@ -91,7 +91,8 @@ public static partial class UpgradeManifest
         Verify(layout.ManifestFile, system);
         UnixFileMode directoryMode = File.GetUnixFileMode(layout.Data), fileMode = DataFileMode.Of(layout.Data);
         Directory.CreateDirectory(layout.Staged, directoryMode);
-        if (layout.StagedWal is { } wal) Directory.CreateSymbolicLink(Path.Combine(layout.Staged, "pg_wal"), Directory.CreateDirectory(wal, directoryMode).FullName);
+        if (layout.StagedWal is { } wal)
+            Directory.CreateSymbolicLink(Path.Combine(layout.Staged, "pg_wal"), Directory.CreateDirectory(wal, directoryMode).FullName);
         using var reader = new BinaryReader(File.OpenRead(layout.ManifestFile));
         reader.ReadUInt64();
         for (Entry kind; (kind = (Entry)reader.ReadByte()) != Entry.End; cancellation.ThrowIfCancellationRequested())
@@ -103,10 +104,12 @@ public static partial class UpgradeManifest
                     Directory.CreateDirectory(target, directoryMode);
                     break;
                 case Entry.Tablespace:
-                    Directory.CreateSymbolicLink(target, new FileInfo(Path.Combine(layout.Data, path)).LinkTarget ?? throw new IOException($"{path} is not a link"));
+                    Directory.CreateSymbolicLink(target, new FileInfo(Path.Combine(layout.Data, path)).LinkTarget
+                        ?? throw new IOException($"{path} is not a link"));
                     break;
                 case Entry.Content:
-                    using (var content = new FileStream(target, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = fileMode }))
+                    using (var content = new FileStream(target,
+                        new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, UnixCreateMode = fileMode }))
                     {
                         content.SetLength(reader.ReadInt64());
                         Copy(reader.BaseStream, reader.ReadInt64(), content.Write);
@@ -117,7 +120,8 @@ public static partial class UpgradeManifest
                     break;
             }
         }
-        foreach (string place in layout.Tablespaces.Select(static tablespace => tablespace.Location).Append(layout.StagedWal).Append(layout.Staged).OfType<string>())
+        foreach (string place in layout.Tablespaces.Select(static tablespace => tablespace.Location).Append(layout.StagedWal).Append(layout.Staged)
+            .OfType<string>())
             DurableFile.SyncFileSystem(place);
     }
 
@@ -140,7 +144,8 @@ public static partial class UpgradeManifest
     {
         // A standby keeps its own free space map and visibility map, and may lack a segment that has no rows yet.
         if (!File.Exists(source) && usedLength == 0 && (IsMap(source) || Path.HasExtension(source))) return;
-        if (!IsMap(source) && UsedLength(source) is var own && own != usedLength) throw new IOException($"{source} has {own} bytes here, and {usedLength} on the primary");
+        if (!IsMap(source) && UsedLength(source) is var own && own != usedLength)
+            throw new IOException($"{source} has {own} bytes here, and {usedLength} on the primary");
         if (Libc.Link(source, target) != 0) throw new IOException($"cannot link {source} to {target}: {Libc.Describe(Libc.LastError)}");
     }
 

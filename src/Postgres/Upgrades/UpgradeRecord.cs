@@ -72,10 +72,9 @@ public sealed record UpgradeRecord
     {
         string json = JsonSerializer.Serialize(this, UpgradeRecordJson.Default.UpgradeRecord) + "\n";
         DurableFile.Write(Path.Combine(raftDirectory, FileName), json);
-        if (Stage != UpgradeStage.None) return;
         try
         {
-            if (Paths.IsEmpty) File.Delete(CopyOf(configuredDataDir));
+            if (Paths.IsEmpty && Stage == UpgradeStage.None && AwaitedHook is null) File.Delete(CopyOf(configuredDataDir));
             else DurableFile.Write(CopyOf(configuredDataDir), json);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

@@ -106,13 +106,15 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
     {
         if (upgrade.IsRolledBack) return "the upgrade was rolled back";
         if (record.Id == upgrade.Id && record.Stage == UpgradeStage.Converted && IsCurrent(layout.Staged)) return null;
-        if (record.Id != upgrade.Id || record.Stage != UpgradeStage.Fetched || !upgrade.Proven.Contains(new(Old.Name, DataIncarnation.Read(layout.Data, Old.Name))))
+        if (record.Id != upgrade.Id || record.Stage != UpgradeStage.Fetched
+            || !upgrade.Proven.Contains(new(Old.Name, DataIncarnation.Read(layout.Data, Old.Name))))
             return "the Raft log has no proof that it replayed the shutdown checkpoint";
         try
         {
             // Only a clean shutdown at that checkpoint has written every page, and has replayed nothing after it.
             ControlData control = await PgUpgrade.ReadControlAsync(Old, cancellation);
-            if (control.State != ClusterRunState.ShutDownInRecovery || new WalPosition(control.CheckpointTimeline, control.CheckpointLocation) != upgrade.Shutdown)
+            if (control.State != ClusterRunState.ShutDownInRecovery
+                || new WalPosition(control.CheckpointTimeline, control.CheckpointLocation) != upgrade.Shutdown)
                 return "it did not stop cleanly at the shutdown checkpoint";
             PgUpgrade.DeleteStaged(layout, upgrade.To);
             UpgradeManifest.Build(layout, upgrade.NewSystem, cancellation);
@@ -127,7 +129,8 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
     private void CarryData(CarriedFiles files)
     {
         // The files of initdb let everybody in.
-        foreach (string name in new[] { "postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf" }) File.Delete(Path.Combine(layout.Staged, name));
+        foreach (string name in new[] { "postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf" })
+            File.Delete(Path.Combine(layout.Staged, name));
         files.OfData(layout.Data, layout.Staged);
     }
 

@@ -183,7 +183,8 @@ public static class PostgresqlSchema
             [.. new[] { "on_start", "on_stop", "on_restart", "on_reload", "on_role_change" }
                 .Select(c => Of(c, SettingType.Text, $"Command for {c}."))]),
         Of("pre_promote", SettingType.Text, "Command to run before a promotion. If the command fails or exceeds primary_start_timeout, the node releases the lease."),
-        Of("post_upgrade", SettingType.Text, "Command to run on each member after a major upgrade or its rollback. The member does not use the WAL archive until the command succeeds."),
+        Of("post_upgrade", SettingType.Text,
+            "Command to run on each member after a major upgrade or its rollback. The member does not use the WAL archive until the command succeeds."),
         Of("before_stop", SettingType.Text, "Command to run before PostgreSQL stops. The agent waits up to pg_ctl_timeout (at least 30 s) and ignores the exit code."),
     ];
 }

@@ -15,7 +15,8 @@ public static class RemovedParameters
         (15, "stats_temp_directory"),
         (16, "force_parallel_mode promote_trigger_file vacuum_defer_cleanup_age"),
         (17, "db_user_namespace old_snapshot_threshold trace_recovery_messages"),
-    }.SelectMany(static row => row.Names.Split(' ').Select(name => KeyValuePair.Create(name, row.Version))).ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
+    }.SelectMany(static row => row.Names.Split(' ').Select(name => KeyValuePair.Create(name, row.Version)))
+        .ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
 
     /// <summary>Whether a major version no longer has the parameter.</summary>
     public static bool IsGone(string name, int major) => Since.TryGetValue(name, out int since) && major >= since;
@@ -28,7 +29,8 @@ public static class RemovedParameters
         {
             if (value is not SettingMap parameters || !(section == "recovery_conf" || section.StartsWith("parameters", StringComparison.Ordinal))) continue;
             // The agent converts wal_keep_segments each time it writes postgresql.conf.
-            foreach ((string name, SettingValue old, _) in parameters.Entries.Where(entry => IsGone(entry.Key, major) && !PostgresqlSchema.IsKeptWal(entry.Key)))
+            foreach ((string name, SettingValue old, _) in parameters.Entries.Where(entry =>
+                IsGone(entry.Key, major) && !PostgresqlSchema.IsKeptWal(entry.Key)))
             {
                 string? successor = name.Equals("force_parallel_mode", StringComparison.OrdinalIgnoreCase) ? "debug_parallel_query" : null;
                 (patch, undo) = (Set(patch, section, name, new SettingNull()), Set(undo, section, name, old));

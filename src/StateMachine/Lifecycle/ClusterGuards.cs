@@ -72,7 +72,8 @@ internal static class ClusterGuards
         [ClusterTrigger.RollBack] =
         [
             Guard.For<RollBackUpgrade>("the upgrade is neither finished nor rolled back, and its reserve is a member", static (asked, c) =>
-                asked.State is { Following: null, Upgrade: { KeptReserve: { } reserve } upgrade } && upgrade.Id == c.Id && asked.State.Members.ContainsKey(reserve)
+                asked.State is { Following: null, Upgrade: { KeptReserve: { } reserve } upgrade } && upgrade.Id == c.Id
+                    && asked.State.Members.ContainsKey(reserve)
                     ? null
                     : new(OutcomeCode.RequestConflict, Why.NoOpenUpgrade.Of(c.Id))),
         ],

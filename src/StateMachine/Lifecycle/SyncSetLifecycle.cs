@@ -64,7 +64,8 @@ public static class SyncSetLifecycle
             new(SyncSetState.On, SyncSetTrigger.Remove, SyncSetState.On, "sync.removed", "the standby was removed from the cluster"),
             new(SyncSetState.On, SyncSetTrigger.Forget, SyncSetState.Off, "sync.off", "lost Raft log entries may have changed the set"),
             new(SyncSetState.On, SyncSetTrigger.Follow, SyncSetState.Off, "sync.off", "the cluster became a standby cluster and accepts no commits"),
-            new(SyncSetState.On, SyncSetTrigger.Upgrade, SyncSetState.On, "sync.upgraded", "the set becomes the members whose data the other major version continues"),
+            new(SyncSetState.On, SyncSetTrigger.Upgrade, SyncSetState.On, "sync.upgraded",
+                "the set becomes the members whose data the other major version continues"),
             new(SyncSetState.On, SyncSetTrigger.Wipe, SyncSetState.Off, "cluster.wipe", "an operator removed the cluster"),
         ],
         new[] { SyncSetTrigger.TurnOn, SyncSetTrigger.Add, SyncSetTrigger.Drop, SyncSetTrigger.Empty, SyncSetTrigger.Count, SyncSetTrigger.TurnOff }

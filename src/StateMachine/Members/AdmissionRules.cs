@@ -67,7 +67,8 @@ public static class AdmissionRules
                     + $"Run `patroni-raft raft remove {own.Name}` on another node; this node then joins automatically");
         }
         // Its agent would end as soon as it was a voter, and the next failure would cost the quorum.
-        if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier)
+        if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier
+            && applicant.SystemIdentifier != state.Upgrade?.OtherSystem)
             return Refuse("join.other-data", $"system ID mismatch: the data directory of {own.Name} has system identifier {applicant.SystemIdentifier}, but the "
                 + $"cluster has {state.SystemIdentifier}; correct postgresql.data_dir, or move the directory away");
         // A non-voter does not change the quorum, so it need not wait for the voters.

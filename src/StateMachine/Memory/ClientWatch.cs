@@ -33,7 +33,8 @@ public sealed record ClientWatch(long Index, long HeldAtMs, long? OverAtMs)
 
     /// <summary>Whether there is a primary to go on with, as far as the log tells.</summary>
     public static bool IsOver(ClusterState state) =>
-        state is { HeldClients: { } hold, Leadership: Led led } && (led.Lease.Epoch != hold.Epoch || !(state.InterruptsPrimary(hold.RequestIndex) || Restarts(state, hold)));
+        state is { HeldClients: { } hold, Leadership: Led led }
+            && (led.Lease.Epoch != hold.Epoch || !(state.InterruptsPrimary(hold.RequestIndex) || Restarts(state, hold)));
 
     /// <summary>Whether the primary is still down after an upgrade that was rolled back. It has files to restore first.</summary>
     private static bool Restarts(ClusterState state, ClientHold hold) =>

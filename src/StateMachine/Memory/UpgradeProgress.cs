@@ -30,9 +30,7 @@ internal static class UpgradeProgress
                     : own.Id == id && own.Stage == UpgradeStage.Prepared ? Pending
                     : Failed("pg_upgrade was interrupted");
             case TaskKind.ConfirmReserve:
-                return view.Data is PresentData kept && kept.SystemIdentifier == view.State.Upgrade?.OldSystem
-                    ? (TaskState.Done, "", default)
-                    : Failed((view.Data as UnusableData)?.Reason ?? "it no longer has the data of the old version");
+                return OfJob(own, new(UpgradeJob.Confirm, task.Index));
             case TaskKind.FetchManifest:
                 return OfFetch(task, view, id);
             case TaskKind.ChangeVersion or TaskKind.Analyze when view.State.Upgrade is { } upgrade:
@@ -64,7 +62,8 @@ internal static class UpgradeProgress
         // The finish changes the version only of the reserve.
         bool isNews = !upgrade.IsFinished || (upgrade.Reserve == view.Self && !upgrade.IsRolledBack);
         UpgradeJob job = task.Kind == TaskKind.Analyze ? UpgradeJob.Analyze : UpgradeJob.Switch;
-        return !runs || view.IsBusy || own.Running is not null || own.IsBehind(view.State, view.Data) || own.AwaitsHook || (upgrade.IsFinished && own.HasOldData)
+        return !runs || view.IsBusy || own.Running is not null || own.IsBehind(view.State, view.Data) || own.AwaitsHook
+            || (upgrade.IsFinished && own.HasOldData)
             ? Pending
             : (TaskState.Done, isNews ? own.Outcomes.GetValueOrDefault(new(job, upgrade.Id))?.Text ?? "" : "", default);
     }

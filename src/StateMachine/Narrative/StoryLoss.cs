@@ -102,7 +102,8 @@ internal static class StoryLoss
 
     /// <summary>The verdict on a major upgrade or its rollback, across which WAL positions cannot be compared; null for any other change.</summary>
     public static LossVerdict? OfVersionChange(UpgradeCommitted? upgrade, UpgradeRolledBack? rollback) =>
-        rollback is not null ? Nothing(LossKind.Known, $"Data loss: the rollback gave up every write since the upgrade at {TimeText.Utc(rollback.UpgradedUnixMs)}.")
+        rollback is not null ? Nothing(LossKind.Known,
+            $"Data loss: the rollback gave up every write since the upgrade at {TimeText.Utc(rollback.UpgradedUnixMs)}.")
         : upgrade is not null ? Nothing(LossKind.Nothing, "No data loss: the primary stopped cleanly before pg_upgrade.")
         : null;
 

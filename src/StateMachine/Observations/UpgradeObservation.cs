@@ -41,6 +41,8 @@ public enum UpgradeJob
     Analyze,
     /// <summary>Delete the directories that were set aside.</summary>
     RemoveOld,
+    /// <summary>Check again that the reserve has its data and the old programs. The order names the task instead of the operation.</summary>
+    Confirm,
 }
 
 /// <summary>A job for an upgrade.</summary>

@@ -19,8 +19,11 @@ internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishPar
     {
         ClusterState state = input.State;
         if (state.Upgrade is not { IsFinished: false } upgrade) return NotReady("the cluster has no upgrade to finish");
-        if (state.Leadership is not Led led || state.Members.GetValueOrDefault(led.Lease.Holder) is not { } leader) return NotReady("the cluster has no primary");
+        if (state.Leadership is not Led led || state.Members.GetValueOrDefault(led.Lease.Holder) is not { } leader)
+            return NotReady("the cluster has no primary");
         if (MemberProgress.WhyUnhealthy(state, leader) is { } unhealthy) return NotReady(unhealthy);
+        if (leader.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.UpgradeHook))
+            return NotReady($"postgresql.post_upgrade has not succeeded on {leader.Name}, so no WAL is archived yet. Repair the hook first");
         if (state.Settings.Pause) return NotReady("the cluster is paused; run 'patroni-raft resume'");
         int other = upgrade.IsRolledBack ? upgrade.To : upgrade.From;
         string[] reserve = upgrade.KeptReserve is { } node ? [$"Upgrade the reserve {node} from its local files, or else by a new clone"] : [];
@@ -40,5 +43,6 @@ internal sealed class UpgradeFinishPlanner() : OperationPlanner<UpgradeFinishPar
         UpgradeSettling.Next(operation.Step, input.State, analyzes: false)
         ?? new OperationMove.Succeed($"every member runs PostgreSQL {input.State.Upgrade!.Major}, and the data of the other version is deleted");
 
-    public override OperationUndo Undo(Operation operation, ClusterState state) => new("The members finish the upgrade by themselves. Check 'patroni-raft list'.");
+    public override OperationUndo Undo(Operation operation, ClusterState state) =>
+        new("The members finish the upgrade by themselves. Check 'patroni-raft list'.");
 }

@@ -78,7 +78,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
         // The operator gets the findings of all members at once.
         if (step.Tasks.FirstOrDefault(static task => task.IsOpen) is { } open) return MemberProgress.Await(open, state);
         if (step.Tasks.Where(static task => task.State == TaskState.Failed).ToArray() is [_, ..] failed)
-            return new Fail(string.Join(". ", failed.GroupBy(static task => task.Reason).Select(static same => $"{string.Join(", ", same.Select(static task => task.Node))}: {same.Key}")));
+            return new Fail(string.Join(". ",
+                failed.GroupBy(static task => task.Reason).Select(static same => $"{string.Join(", ", same.Select(static task => task.Node))}: {same.Key}")));
 
         OperationStep next = step with { Node = leader };
         switch (step.Name)
@@ -87,9 +88,14 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
                 return new Succeed($"every member can be upgraded to PostgreSQL {parameters.To}");
             case Check:
                 Lsn written = state.Members[leader].Report.WriteLsn;
-                return new Advance(next with { Name = CatchUp, Tasks = OfStandbys(step.Tasks.Select(static task => task.Node), leader, TaskKind.Verify, written) });
+                return new Advance(next with
+                {
+                    Name = CatchUp,
+                    Tasks = OfStandbys(step.Tasks.Select(static task => task.Node), leader, TaskKind.Verify, written)
+                });
             case CatchUp:
-                if (state.Members.Keys.Any(node => node != leader && step.TaskOf(node) is null)) return new Fail("a member joined the cluster after the checks");
+                if (state.Members.Keys.Any(node => node != leader && step.TaskOf(node) is null))
+                    return new Fail("a member joined the cluster after the checks");
                 return UpgradeRequest.WhyNotReady(state, parameters.From) is { } unready
                     ? new Fail(unready)
                     : new Advance(next with { Name = Stop, Tasks = [new(leader, TaskKind.StopPrimary)] });
@@ -120,7 +126,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
         if (standbys.FirstOrDefault(task => task.IsOpen && Runs(task)) is { } open && input.UnixNowMs < operation.DeadlineUnixMs)
             return MemberProgress.Await(open, state);
         MemberTask[] proven = [.. standbys.Where(task => task.State == TaskState.Done && Runs(task))];
-        string WhyUnproven(MemberTask? task) => task is { State: TaskState.Failed } ? task.Reason : "it is down, or did not replay the shutdown checkpoint in time";
+        string WhyUnproven(MemberTask? task) =>
+            task is { State: TaskState.Failed } ? task.Reason : "it is down, or did not replay the shutdown checkpoint in time";
         if (parameters.Reserve is { } reserve && !proven.Any(task => task.Node.Value == reserve))
             return new Fail($"the reserve {reserve} is not ready: {WhyUnproven(operation.Step.TaskOf(new(reserve)))}");
         MemberTask[] heirs = [.. standbys.Where(task => task.Node.Value != parameters.Reserve && Fitness.WhyDeclines(state.Members[task.Node].Report) is null)];

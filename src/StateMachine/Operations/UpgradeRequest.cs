@@ -83,7 +83,8 @@ internal static class UpgradeRequest
     public static IEnumerable<string> Warnings(ClusterState state, UpgradeParameters parameters)
     {
         if (parameters.Reserve is null) yield return "without a reserve standby, only a backup leads back to the old version after the commit";
-        else if (Candidates(state).Length == 1) yield return $"no failover is possible until 'upgrade finish', because {parameters.Reserve} is the only candidate";
+        else if (Candidates(state).Length == 1)
+            yield return $"no failover is possible until 'upgrade finish', because {parameters.Reserve} is the only candidate";
         foreach (string change in RemovedParameters.Translate(state.Settings.Document, parameters.To).Report) yield return change;
     }
 }

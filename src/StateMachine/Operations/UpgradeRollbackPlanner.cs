@@ -37,7 +37,8 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         ClusterState state = input.State;
         if (CheckTimeout(parameters.Timeout) is { } invalid) return invalid;
         if (state.Operation is { Kind: UpgradeParameters.Kind } running && state.Upgrade?.Id != running.Id)
-            return new OperationPlan.Refused(OutcomeCode.IllegalTransition, "the upgrade is not committed yet. 'patroni-raft operation cancel' rolls it back without any loss");
+            return new OperationPlan.Refused(OutcomeCode.IllegalTransition,
+                "the upgrade is not committed yet. 'patroni-raft operation cancel' rolls it back without any loss");
         if (state.Upgrade is not { IsRolledBack: false } upgrade)
             return NotReady(state.Upgrade is null ? "the cluster has no upgrade to roll back" : "the last upgrade is already rolled back");
         if (upgrade.KeptReserve is not { } reserve)
@@ -87,10 +88,12 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         ? $"The rollback is committed, so the members continue to move to PostgreSQL {upgrade.From}. Check 'patroni-raft list'."
         : "The cluster stays on the new version.");
 
-    private static OperationStep ConfirmStep(string name, NodeName reserve) => new(name, ConfirmMs) { Node = reserve, Tasks = [new(reserve, TaskKind.ConfirmReserve)] };
+    private static OperationStep ConfirmStep(string name, NodeName reserve) =>
+        new(name, ConfirmMs) { Node = reserve, Tasks = [new(reserve, TaskKind.ConfirmReserve)] };
 
     private static string? WhyNotNow(ClusterState state, MajorUpgrade upgrade, NodeName reserve) =>
-        state.Members.GetValueOrDefault(reserve) is not { Presence: MemberPresence.Alive, Report: var report } ? $"the agent of the reserve {reserve} is not reporting"
+        state.Members.GetValueOrDefault(reserve) is not { Presence: MemberPresence.Alive, Report: var report }
+            ? $"the agent of the reserve {reserve} is not reporting"
         : report.SystemIdentifier != upgrade.OldSystem || !upgrade.Proven.Contains(new(reserve, report.Incarnation))
             ? $"the reserve {reserve} no longer has the data of PostgreSQL {upgrade.From}"
         : Fitness.IsFenced(state, reserve) ? $"the reserve {reserve} is fenced; run 'patroni-raft unfence {reserve}'"

@@ -21,7 +21,8 @@ internal static class UpgradeDecisions
     internal static Decision? Decide(NodeView view)
     {
         (ClusterState state, UpgradeObservation own) = (view.State, view.Observed.Upgrade);
-        if (own.Stage == UpgradeStage.Switching) return Change(view, new(UpgradeJob.Switch, own.Id), "completing the interrupted change of the PostgreSQL version");
+        if (own.Stage == UpgradeStage.Switching)
+            return Change(view, new(UpgradeJob.Switch, own.Id), "completing the interrupted change of the PostgreSQL version");
         if (state.Operation is { } operation && operation.Step.TaskOf(view.Self) is { HoldsPrimary: true } task && Hold(view, operation, task) is { } held)
             return held;
         if (UpgradeJobs.DiscardsStopped(state, own))
@@ -50,7 +51,8 @@ internal static class UpgradeDecisions
             if (view.State.Lease is not { } lease || lease.Holder != view.Self) return null;
             if (view.Memory.Task?.IsConfirmed(view.Observed) != true) return view.Server is ServerStopped ? Stopped(operation) : null;
             if (view.Server is ServerStopped)
-                return task.Kind == TaskKind.StepDown ? LeaseDecisions.Release(view, lease, VacancyReason.Shutdown, "an operator rolls the major upgrade back") : Stopped(operation);
+                return task.Kind == TaskKind.StepDown
+                    ? LeaseDecisions.Release(view, lease, VacancyReason.Shutdown, "an operator rolls the major upgrade back") : Stopped(operation);
             bool holdsClients = view.Server is PrimaryServer && view.State.Leadership is Led && !view.Traits.Poolers.IsEmpty;
             return (holdsClients ? PoolerDecisions.HoldClients(view, operation.Id, purpose, static problem => new FailTask(problem)) : null)
                 ?? Decision.Do(NodeRule.UpgradeStop, purpose, new RunAction(new StopAction(true) { IsPrepared = holdsClients, IsForUpgrade = true }));

@@ -10,9 +10,10 @@ internal static class UpgradeJobs
     private const long RetryMs = 10_000;
 
     /// <summary>Whether the working directory of that operation can still be needed.</summary>
-    public static bool IsWanted(ClusterState state, long id) => state.Upgrade is { } upgrade && upgrade.Id == id ? !upgrade.IsRolledBack : state.Operation?.Id == id;
+    public static bool IsWanted(ClusterState state, long id) =>
+        state.Upgrade is { } upgrade && upgrade.Id == id ? !upgrade.IsRolledBack : state.Operation?.Id == id;
 
-    /// <summary>Whether the working directory must go before PostgreSQL runs again: pg_upgrade has begun, or the archive may belong to the new version.</summary>
+    /// <summary>Whether the working directory must go before PostgreSQL runs again: after pg_upgrade has begun, and after a rollback.</summary>
     public static bool DiscardsStopped(ClusterState state, UpgradeObservation own) => own.Stage != UpgradeStage.None && !IsWanted(state, own.Id)
         && (own.Stage >= UpgradeStage.Converting || state.Upgrade?.Id == own.Id);
 
@@ -29,6 +30,7 @@ internal static class UpgradeJobs
         TaskKind? task = state.Operation?.Step.TaskOf(view.Self) is { IsOpen: true } open ? open.Kind : null;
         if (task == TaskKind.PrepareUpgrade) return Once(UpgradeJob.Prepare, state.Operation!.Id);
         if (task == TaskKind.FetchManifest) return Once(UpgradeJob.Fetch, state.Operation!.Id);
+        if (task == TaskKind.ConfirmReserve) return Once(UpgradeJob.Confirm, state.Operation!.Step.TaskOf(view.Self)!.Index);
         if (own.IsBehind(state, view.Data)) return null;
         if (own.Stage != UpgradeStage.None && !IsWanted(state, own.Id)) return UntilDone(UpgradeJob.Discard, own.Id);
         if (state.Leadership is not Led) return null;
@@ -44,7 +46,8 @@ internal static class UpgradeJobs
     public static MemberProblem? Problem(NodeObservation world)
     {
         UpgradeObservation own = world.Upgrade;
-        string? FailureOf(UpgradeJob job, long? id) => own.Outcomes.GetValueOrDefault(new(job, id ?? own.Id)) is { Succeeded: false } failed ? failed.Text : null;
+        string? FailureOf(UpgradeJob job, long? id) =>
+            own.Outcomes.GetValueOrDefault(new(job, id ?? own.Id)) is { Succeeded: false } failed ? failed.Text : null;
         if (own.AwaitsHook)
         {
             return new(ProblemCodes.UpgradeHook, "the member does not use the WAL archive until postgresql.post_upgrade has succeeded"
@@ -53,8 +56,9 @@ internal static class UpgradeJobs
         return (own.HasOldData ? FailureOf(UpgradeJob.RemoveOld, world.State.Upgrade?.Id) : null) is { } kept ? new(ProblemCodes.UpgradeCleanup, kept) : null;
     }
 
-    /// <summary>The primary's hook prepares the archive, so a standby's hook comes after it. A standby that is promoted before then runs it as the primary.</summary>
+    /// <summary>The primary's hook prepares the archive, so it comes first. A standby that is promoted before then runs it as the primary.</summary>
     private static bool MayRunHook(NodeView view) => view.Server is PrimaryServer
         || (view.Server is StandbyServer && view.State.Members.GetValueOrDefault(view.State.Leader!.Value)?.Report is { State: PostgresState.Running } leader
-            && leader.SystemIdentifier == view.State.SystemIdentifier && !leader.Problems.Items.Any(static problem => problem.Code == ProblemCodes.UpgradeHook));
+            && leader.SystemIdentifier == view.State.SystemIdentifier
+            && !leader.Problems.Items.Any(static problem => problem.Code == ProblemCodes.UpgradeHook));
 }

@@ -22,7 +22,8 @@ public sealed class MajorUpgradeCheckTests
         {
             (TestNode primary, TestNode differing) = (cluster.Nodes[0], cluster.Nodes[1]);
             int postmaster = primary.PostmasterId();
-            async Task RefusedAsync(string cause, params string[] more) => Assert.Contains(cause, (await cluster.UpgradeAsync(1, ["--to", "17", .. more])).Error);
+            async Task RefusedAsync(string cause, params string[] more) =>
+                Assert.Contains(cause, (await cluster.UpgradeAsync(1, ["--to", "17", .. more])).Error);
             await RefusedAsync("/nowhere", "--bin-dir", "/nowhere");
             string taken = Directory.CreateDirectory(Path.Combine(differing.Directory, "postgresql/17/main/base")).Parent!.FullName;
             await RefusedAsync(taken);
@@ -42,7 +43,8 @@ public sealed class MajorUpgradeCheckTests
             await primary.SqlAsync("CHECKPOINT");
             await cluster.CaughtUpAsync();
             await differing.SqlAsync("CHECKPOINT");
-            await Shell.MustAsync("truncate", ["-s", "8192", Path.Combine(differing.DataDirectory, await primary.SqlAsync<string>("SELECT pg_relation_filepath('cut')"))]);
+            await Shell.MustAsync("truncate",
+                ["-s", "8192", Path.Combine(differing.DataDirectory, await primary.SqlAsync<string>("SELECT pg_relation_filepath('cut')"))]);
             string[] lives = [.. cluster.Nodes.Select(static node => node.Life)];
             await pooler.ServesAsync();
             await using Pgbench clients = await Pgbench.StartAsync(cluster, pooler.Port, PgBouncer.Database, clients: 4, rate: 50);

@@ -34,17 +34,20 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
     private async Task StrikeAsync(TestCluster cluster, string victim, string step)
     {
         await Wait.UntilAsync("two synchronous standbys", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).Length == 2);
-        TestNode primary = await cluster.PrimaryAsync(), standby = cluster.Nodes.First(node => node != primary), reserve = cluster.Nodes.Last(node => node != primary);
+        TestNode primary = await cluster.PrimaryAsync(), standby = cluster.Nodes.First(node => node != primary),
+            reserve = cluster.Nodes.Last(node => node != primary);
         TestNode target = victim switch { "standby" => standby, "reserve" => reserve, _ => primary }, witness = target == reserve ? standby : reserve;
         await using Writer writer = await Writer.StartAsync(cluster);
         await primary.SqlAsync("DROP TABLE IF EXISTS fleeting; CREATE UNLOGGED TABLE fleeting AS SELECT 1");
         var request = new JsonObject { ["kind"] = "upgrade", ["parameters"] = new JsonObject { ["to"] = To, ["reserve"] = reserve.Name } };
         long id = (long)(await Wait.ForAsync("the upgrade to start", async () =>
-            await Rest.SendAsync(HttpMethod.Post, witness.ApiUrl + "/operations", request) is { Status: 202 } answer ? answer.Json : null))["operation"]!["id"]!;
+            await Rest.SendAsync(HttpMethod.Post, witness.ApiUrl + "/operations", request) is { Status: 202 } answer ? answer.Json
+                : null))["operation"]!["id"]!;
         async Task<JsonNode?> OperationAsync() => (await witness.GetAsync($"/operations/{id}")).Json;
         // A step may be over before it is seen. The fault then hits a later one.
         await Wait.UntilAsync($"the step {step}", async () => await OperationAsync() is { } now
-            && ((string?)now["status"] != "running" || (string?)now["step"] == "members" || Array.IndexOf(Steps, (string?)now["step"]) >= Array.IndexOf(Steps, step)));
+            && ((string?)now["status"] != "running" || (string?)now["step"] == "members"
+                || Array.IndexOf(Steps, (string?)now["step"]) >= Array.IndexOf(Steps, step)));
 
         if (victim.EndsWith("pg_upgrade"))
         {
@@ -60,7 +63,8 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         }
         else CrashHost(cluster, target);
 
-        JsonNode ended = await Wait.ForAsync("the end of the upgrade", async () => await OperationAsync() is { } now && (string?)now["status"] != "running" ? now : null);
+        JsonNode ended = await Wait.ForAsync("the end of the upgrade", async () =>
+            await OperationAsync() is { } now && (string?)now["status"] != "running" ? now : null);
         output.WriteLine($"{victim} in {step}: {ended["status"]} in {ended["step"]}: {ended["result"]}");
         await writer.MoreAsync(5);
         target.Start();
@@ -96,7 +100,8 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
 public sealed class MajorUpgradePrimaryFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)
 {
     [Fact]
-    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() => StrikeEveryStepAsync("pg_upgrade", "hung pg_upgrade", "agent", "primary");
+    public Task Upgrade_survives_the_loss_of_the_primary_its_agent_and_pg_upgrade() =>
+        StrikeEveryStepAsync("pg_upgrade", "hung pg_upgrade", "agent", "primary");
 }
 
 public sealed class MajorUpgradeStandbyFaultTests(ITestOutputHelper output) : MajorUpgradeFaults(output)

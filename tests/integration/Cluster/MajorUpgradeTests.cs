@@ -13,7 +13,8 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             || (SELECT md5(string_agg(lo_get(oid), '' ORDER BY oid)) FROM pg_largeobject_metadata) || (SELECT count(*) FROM plain WHERE tags ? 'k7')
         """;
 
-    private const string Settings = "SELECT string_agg(current_setting(name), ' ') FROM unnest('{work_mem,temp_buffers,data_checksums,wal_segment_size}'::text[]) name";
+    private const string Settings =
+        "SELECT string_agg(current_setting(name), ' ') FROM unnest('{work_mem,temp_buffers,data_checksums,wal_segment_size}'::text[]) name";
 
     [Theory]
     [InlineData(13, 15, "postgresql/13/main", "etc/13/main")]

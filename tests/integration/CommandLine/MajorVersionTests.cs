@@ -52,6 +52,13 @@ public sealed class MajorVersionTests
             Assert.Equal(postmaster, cluster.Nodes[0].PostmasterId());
             cluster.Nodes[2].Start();
             await Wait.UntilAsync("the reserve's agent", () => cluster.Nodes[2].PassesAsync("/liveness"));
+            // Nor for a reserve whose old packages were removed.
+            string programs = Path.GetDirectoryName(cluster.Programs(13))!;
+            Directory.Move(programs, programs + "-removed");
+            await cluster.UpgradeAsync(1, "rollback");
+            Assert.Equal(postmaster, cluster.Nodes[0].PostmasterId());
+            Directory.Move(programs + "-removed", programs);
+            await Wait.UntilAsync("the reserve to be ready", async () => (await cluster.CommandAsync("upgrade", "rollback", "--check")).ExitCode == 0);
 
             await TypeAsync("upgrade rollback");
             await cluster.AllRunAsync(13);
@@ -64,7 +71,8 @@ public sealed class MajorVersionTests
 
             string archive = Path.Combine(product.Directory, "repository", "archive", "main");
             Assert.NotEmpty(Directory.GetFiles(Path.Combine(archive, "13-1"), "*.history"));
-            Assert.All(Directory.GetFiles(Path.Combine(archive, "15-2"), "*", SearchOption.AllDirectories), static file => Assert.StartsWith("00000001", Path.GetFileName(file)));
+            Assert.All(Directory.GetFiles(Path.Combine(archive, "15-2"), "*", SearchOption.AllDirectories), static file =>
+                Assert.StartsWith("00000001", Path.GetFileName(file)));
         });
     }
 
@@ -99,7 +107,8 @@ public sealed class MajorVersionTests
 
     private static async Task RunAsync(TestCluster cluster, ProductOnPath product, RunbookStep step)
     {
-        (int code, string shown) = await product.BashAsync(step.Command, 600, new() { ["PGBACKREST_CONFIG"] = SettingsOf(cluster, await cluster.PrimaryAsync()) });
+        (int code, string shown) =
+            await product.BashAsync(step.Command, 600, new() { ["PGBACKREST_CONFIG"] = SettingsOf(cluster, await cluster.PrimaryAsync()) });
         cluster.FindData();
         Assert.True(code == 0, $"upgrades.md:{step.Line}: '{step.Command}' ended with {code}: {shown}");
         if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference)

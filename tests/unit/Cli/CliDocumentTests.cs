@@ -38,7 +38,8 @@ public sealed partial class CliDocumentTests
     private static IEnumerable<Command> Verbs(Command command) =>
         command.Subcommands.Count == 0 || command.Name == "completion"
             ? [command]
-            : command.Subcommands.Where(static c => !c.Hidden).SelectMany(Verbs).Prepend(command).Where(c => c != command || c is { Options.Count: > 0 } and not System.CommandLine.RootCommand);
+            : command.Subcommands.Where(static c => !c.Hidden).SelectMany(Verbs).Prepend(command)
+                .Where(c => c != command || c is { Options.Count: > 0 } and not System.CommandLine.RootCommand);
 
     private string Name(Command command) => help.Path(command)[(ProgramName.Product.Length + 1)..];
 

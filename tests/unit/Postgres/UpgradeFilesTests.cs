@@ -17,7 +17,8 @@ public sealed class UpgradeFilesTests : IDisposable
     [InlineData("/usr/pgsql-15/bin", "/usr/pgsql-18/bin")]
     [InlineData("/srv/pg15_data", "/srv/pg18_data")]
     [InlineData("/data/node15/150/2015/15.4", "/data/node15/150/2015/15.4")]
-    public void A_path_follows_the_version_only_where_it_names_it(string path, string expected) => Assert.Equal(expected, UpgradeLayout.Versioned(path, 15, 18));
+    public void A_path_follows_the_version_only_where_it_names_it(string path, string expected) =>
+        Assert.Equal(expected, UpgradeLayout.Versioned(path, 15, 18));
 
     [Theory]
     [InlineData("data_directory = '/pg/15/main'\r\n", "data_directory = '/pg/17/main'\r\n")]

@@ -19,6 +19,14 @@ public sealed class AdmissionTests
     public void A_new_name_at_a_new_address_is_added() => Assert.Equal(AdmissionVerdict.Add, Decide(New("d")).Verdict);
 
     [Fact]
+    public void Reserve_of_a_major_upgrade_may_join_again_with_the_old_data()
+    {
+        var state = Cluster.State with { Upgrade = new(1, 15, 17, 1, TestCluster.SystemIdentifier, new(new(1), new(9)), new(9), [], new("d"), null, "{}") };
+        Assert.Equal(AdmissionVerdict.Add,
+            AdmissionRules.Of(state, Scope, [new("a:7008", 0), new("b:7008", 100), new("c:7008", 200)], New("d") with { SystemIdentifier = 1 }).Verdict);
+    }
+
+    [Fact]
     public void Node_with_the_data_of_another_cluster_is_refused()
     {
         Assert.Equal("join.other-data", Decide(New("d") with { SystemIdentifier = 1 }).Rule);

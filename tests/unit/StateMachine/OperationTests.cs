@@ -85,6 +85,17 @@ public sealed class OperationTests
     }
 
     [Fact]
+    public void The_old_data_is_kept_until_the_new_version_archives_WAL()
+    {
+        TestCluster cluster = Cluster();
+        var upgrade = new MajorUpgrade(1, 15, 17, 1, 2, new(new(1), new(9)), new(9), [], null, null, "{}");
+        OperationPlan Finish() => OperationRules.Start(UpgradeFinishParameters.Kind, "{}", new(cluster.State with { Upgrade = upgrade }, cluster.NowMs)).Plan;
+        Assert.IsType<OperationPlan.Ready>(Finish());
+        Report(cluster, A, static report => report with { Problems = ProblemList.Of(new MemberProblem(ProblemCodes.UpgradeHook, "exit code 1")) });
+        Assert.IsType<OperationPlan.Refused>(Finish());
+    }
+
+    [Fact]
     public void An_upgrade_is_refused_while_a_member_is_absent()
     {
         TestCluster cluster = Cluster();

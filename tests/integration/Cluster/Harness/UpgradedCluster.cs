@@ -33,7 +33,8 @@ internal static class UpgradedCluster
         try
         {
             await cluster.FormAsync();
-            if (cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] is null && await cluster.PrimaryAsync() != cluster.Nodes[0]) await cluster.SwitchOverAsync();
+            if (cluster.Document["bootstrap"]!["dcs"]!["synchronous_mode"] is null && await cluster.PrimaryAsync() != cluster.Nodes[0])
+                await cluster.SwitchOverAsync();
             await cluster.ReadyAsync();
             await scenario();
         }
@@ -83,7 +84,8 @@ internal static class UpgradedCluster
     /// <summary>The working directories and the directories that were set aside.</summary>
     public static string[] Leftovers(this TestCluster cluster) =>
     [
-        .. Directory.EnumerateDirectories(cluster.Root, "*.*", new EnumerationOptions { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint })
+        .. Directory.EnumerateDirectories(cluster.Root, "*.*",
+            new EnumerationOptions { RecurseSubdirectories = true, AttributesToSkip = FileAttributes.ReparsePoint })
             .Where(static path => path.EndsWith(".upgrade", StringComparison.Ordinal) || Path.GetFileName(path).Contains(".old-", StringComparison.Ordinal)),
     ];
 }
