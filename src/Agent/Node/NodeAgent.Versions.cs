@@ -20,14 +20,15 @@ public sealed partial class NodeAgent : IDriver
         if (parts.Actions.Running is not null) return BootClock.NowMs + ActionEndMs;
         if (isAttached)
         {
-            isAttached = false;
+            NodeParts next = new(Voter, guardCommand, upgrades, () => driver.State.Lease.Keeper.Held) { Requests = parts.Requests };
             parts.Owner.End(isStopped: false);
             parts.Watchdog.Disable();
             parts.Guard.End(EndLimit);
             parts.Alone.Release();
             parts.DisposeAsync().AsTask().GetAwaiter().GetResult();
-            parts = new(Voter, guardCommand, upgrades, () => driver.State.Lease.Keeper.Held) { Requests = parts.Requests };
-            driver = new(parts, Voter, ended, driver.Snapshot);
+            parts = next;
+            driver = new(next, Voter, ended, driver.Snapshot);
+            isAttached = false;
         }
         if (Attach() is { } problem) throw new IOException(problem);
         (isAttached, upgrades.HasSwitched) = (true, false);

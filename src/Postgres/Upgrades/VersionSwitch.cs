@@ -42,11 +42,9 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         bool isLinked = !isThere && doubt is null;
         var files = new CarriedFiles(to, (layout.Data, data), (Old.ConfigDir?.TrimEnd('/') ?? data, config ?? data));
         if (isLinked) CarryData(files);
-        else
-        {
-            PgUpgrade.DeleteStaged(layout, record.Stage >= UpgradeStage.Fetched ? record.To : null);
-            Directory.CreateDirectory(layout.Staged, UpgradeLayout.OwnerOnly);
-        }
+        else if (record.Stage != UpgradeStage.None) PgUpgrade.DeleteStaged(layout, record.Stage >= UpgradeStage.Fetched ? record.To : null);
+        // The empty directory of a new member stays as it is, because it may be a mount point.
+        if (hasOld && !isThere) Directory.CreateDirectory(layout.Staged, UpgradeLayout.OwnerOnly);
         string? stagedConfig = StageConfiguration(files, config);
         // The old names may not match the synchronous set of the commit. No commit is acknowledged until the agent has set new ones.
         if (isLinked && state.Sync.Leader == Old.Name)
@@ -54,7 +52,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
 
         if (hasOld) SetAside(from, isLinked);
         if (isLinked && layout.Wal is { } wal) steps.Add(new(layout.StagedWal!, wal));
-        if (!isThere) Rename(layout.Staged, data, isVacated: hasOld && data == layout.Data);
+        if (hasOld && !isThere) Rename(layout.Staged, data, isVacated: data == layout.Data);
         if (isLinked && layout.Wal is not null) steps.Add(new(Path.Combine(data, "pg_wal"), layout.Wal, IsLink: true));
         if (data != layout.Data && Old.StateDirectory == layout.Data + ".agent") steps.Add(new(Old.StateDirectory, data + ".agent"));
 

@@ -65,6 +65,16 @@ public sealed class MajorUpgradeCheckTests
             Assert.Equal([true, false, true], cluster.Nodes.Zip(lives, static (node, life) => node.Life == life));
             Assert.Equal(10000, await differing.SqlAsync<long>("SELECT count(*) FROM cut"));
             await cluster.UpgradeAsync(1, "rollback");
+
+            // New members whose configuration still names the old version, with and without the version in the path of the data.
+            foreach ((string name, string dataDir) in new[] { ("node4", "mounted"), ("node5", "postgresql/15/main") })
+            {
+                TestNode added = cluster.AddNode(name, [primary.ApiUrl], joinPolicy: "auto");
+                cluster.Section(added)["data_dir"] = added.DataDirectory = Directory.CreateDirectory(Path.Combine(added.Directory, dataDir)).FullName;
+                cluster.WriteFile();
+                added.Start();
+                await cluster.AllRunAsync(17);
+            }
         });
     }
 }
