@@ -78,7 +78,10 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
                 .SqlAsync<long>($"SELECT count(*) FROM written WHERE id IN ({string.Join(',', writer.AcknowledgedRows)})"));
             Assert.Null(await reserve.MajorAsync());
             await Wait.UntilAsync("the reserve to be ready", async () => (await cluster.CommandAsync("upgrade", "rollback", "--check")).ExitCode == 0);
-            await cluster.UpgradeAsync(0, "rollback");
+            // A crashed reserve counts as alive until its ttl ends, which may be before its new agent reports. The rollback then changes nothing.
+            Printed rollback = await Wait.ForAsync("the reserve's agent to report", async () => await cluster.UpgradeAsync(null, "rollback") is var printed
+                && printed.Error.Contains($"the agent of the reserve {reserve.Name} is not reporting", StringComparison.Ordinal) ? null : printed);
+            Assert.True(rollback.ExitCode == 0, rollback.ToString());
             await cluster.UpgradeAsync(0, "finish");
         }
         else await cluster.VerifyAsync(writer);

@@ -13,6 +13,11 @@ public sealed class OnePortTests
     public async Task A_group_lives_on_the_ports_of_the_api_and_lets_only_its_nodes_in()
     {
         await using var cluster = new TestCluster(new() { DataNodes = 0, Witness = true, OnePort = true });
+        await cluster.RunAsync(() => JoinAndRestartAsync(cluster));
+    }
+
+    private static async Task JoinAndRestartAsync(TestCluster cluster)
+    {
         cluster.Nodes[0].Start();
         await VotersAsync(cluster);
         cluster.AddNode("witness2", [cluster.Nodes[0].ApiUrl], witness: true, joinPolicy: null).Start();

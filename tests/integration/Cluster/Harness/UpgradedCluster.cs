@@ -64,11 +64,11 @@ internal static class UpgradedCluster
         }
     }
 
-    public static async Task<Printed> UpgradeAsync(this TestCluster cluster, int exitCode, params string[] arguments)
+    public static async Task<Printed> UpgradeAsync(this TestCluster cluster, int? exitCode, params string[] arguments)
     {
         Printed printed = await Product.RunAsync(cluster.Root, ["upgrade", .. arguments, "--force", "-c", cluster.File], 600);
         cluster.FindData();
-        Assert.True(printed.ExitCode == exitCode, printed.ToString());
+        Assert.True(exitCode is null || printed.ExitCode == exitCode, printed.ToString());
         return printed;
     }
 
