@@ -11,9 +11,10 @@ public static class ServerFacts
 
     /// <summary>
     /// Whether this data is not the cluster's: of another system, or there is no cluster yet. What people run with it is theirs. It is not armed, not fenced
-    /// and not stopped, unless this node has proposed to adopt it.
+    /// and not stopped, unless this node has proposed to adopt it. After a major upgrade or its rollback, the data of the other version is still the cluster's.
     /// </summary>
-    public static bool IsStranger(ClusterState state, DataView data) => data is PresentData present && present.SystemIdentifier != state.SystemIdentifier;
+    public static bool IsStranger(ClusterState state, DataView data) =>
+        data is PresentData { SystemIdentifier: var system } && system != state.SystemIdentifier && system != state.Upgrade?.OtherSystem;
 
     /// <summary>The one connection of that name; null when there is none or several, which PostgreSQL cannot tell apart.</summary>
     internal static ConnectedStandby? RowOf(PrimaryServer server, NodeName name)

@@ -38,6 +38,19 @@ public sealed class ArmingTests
         Assert.All(Enum.GetValues<ActionKind>(), static action => Assert.False(Arming.EndsWithFence(isNothingLeft: true, action)));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_primary_of_the_major_version_that_is_not_in_effect_stays_managed_and_is_armed(bool isRolledBack)
+    {
+        var upgrade = new MajorUpgrade(1, 15, 17, 1, 2, new(new(1), new(9)), new(9), [], null, null, "{}") { IsRolledBack = isRolledBack };
+        ClusterState state = ClusterState.Empty with { SystemIdentifier = isRolledBack ? 1ul : 2ul, Upgrade = upgrade };
+        PresentData other = Ours with { SystemIdentifier = upgrade.OtherSystem };
+        Assert.Equal(ManagedMark.Write, Arming.MarkOf(Self, state, true, null, other));
+        Assert.Equal(ArmingChange.Arm, Arming.Decide(Started(Primary, true) with { State = state, StateIsCurrent = true, Data = other }));
+        Assert.Equal(ManagedMark.Remove, Arming.MarkOf(Self, state, true, null, Foreign));
+    }
+
     [Fact]
     public void A_managed_primary_without_a_provable_lease_is_armed_and_fenced_without_a_quorum()
     {
