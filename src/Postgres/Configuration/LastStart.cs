@@ -14,8 +14,11 @@ internal sealed class LastStart(PostgresSettings settings)
     private static readonly ImmutableHashSet<string> Others = ImmutableHashSet.Create(StringComparer.OrdinalIgnoreCase, "ssl", "log_directory", "log_filename",
         "log_file_mode", "log_destination", "min_wal_size", "max_wal_size", "db_user_namespace", "oauth_validator_libraries");
 
-    private string Parameters => Path.Combine(settings.StateDirectory, "started-with");
-    private string Rules => Path.Combine(settings.StateDirectory, "loaded-pg_hba.conf");
+    /// <summary>The names of the files in the state directory.</summary>
+    internal const string ParametersFileName = "started-with", RulesFileName = "loaded-pg_hba.conf";
+
+    private string Parameters => Path.Combine(settings.StateDirectory, ParametersFileName);
+    private string Rules => Path.Combine(settings.StateDirectory, RulesFileName);
 
     /// <summary>Whether a start may fail for a parameter that the server takes when it reads its files. Names with a dot are of extensions.</summary>
     /// <param name="name">The parameter.</param>

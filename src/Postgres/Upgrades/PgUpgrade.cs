@@ -41,7 +41,7 @@ public sealed class PgUpgrade
     {
         await StopAsync(layout.Staged);
         if (record.Stage >= UpgradeStage.Converting) Enable(layout);
-        DeleteStaged(layout, record.Stage >= UpgradeStage.Fetched ? record.To : null);
+        DeleteStaged(layout, record);
         UpgradeLayout.Delete(layout.Work);
     }
 
@@ -130,6 +130,10 @@ public sealed class PgUpgrade
 
     /// <summary>An SQL expression for a text. No character of the text reaches the parser.</summary>
     internal static string Text(string value) => $"convert_from('\\x{Convert.ToHexString(Encoding.UTF8.GetBytes(value))}', 'UTF8')";
+
+    /// <summary>Deletes what a record has staged. Before the stage Fetched, no directory in a tablespace belongs to it.</summary>
+    internal static void DeleteStaged(UpgradeLayout layout, UpgradeRecord record) =>
+        DeleteStaged(layout, record.Stage >= UpgradeStage.Fetched ? record.To : null);
 
     /// <summary>Deletes the staged cluster, and its directories in the tablespaces if its version is given.</summary>
     internal static void DeleteStaged(UpgradeLayout layout, int? major)

@@ -42,7 +42,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         bool isLinked = !isThere && doubt is null;
         var files = new CarriedFiles(to, (layout.Data, data), (Old.ConfigDir?.TrimEnd('/') ?? data, config ?? data));
         if (isLinked) CarryData(files);
-        else if (record.Stage != UpgradeStage.None) PgUpgrade.DeleteStaged(layout, record.Stage >= UpgradeStage.Fetched ? record.To : null);
+        else if (record.Stage != UpgradeStage.None) PgUpgrade.DeleteStaged(layout, record);
         // The empty directory of a new member stays as it is, because it may be a mount point.
         if (hasOld && !isThere) Directory.CreateDirectory(layout.Staged, UpgradeLayout.OwnerOnly);
         string? stagedConfig = StageConfiguration(files, config);
@@ -75,7 +75,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
     public static UpgradeRecord Complete(UpgradeRecord switching, UpgradeLayout layout)
     {
         // These files describe the directories and the server of the other version.
-        foreach (string name in new[] { AttachedDirectories.FileName, DirectoryWork.FileName, "started-with", "loaded-pg_hba.conf" })
+        foreach (string name in new[] { AttachedDirectories.FileName, DirectoryWork.FileName, LastStart.ParametersFileName, LastStart.RulesFileName })
             if (Directory.Exists(layout.Old.StateDirectory)) DurableFile.Delete(Path.Combine(layout.Old.StateDirectory, name));
         foreach (DirectoryStep step in switching.Steps)
         {
