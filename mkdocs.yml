@@ -47,6 +47,7 @@ nav:
       - glossary.md
   - How-to guides:
       - connecting.md
+      - sandbox.md
       - pooler.md
       - maintenance.md
       - cluster-operations.md

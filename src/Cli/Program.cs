@@ -3,6 +3,7 @@ using Patroni.Raft.Cli;
 using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Dispatch;
 using Patroni.Raft.Cli.Parsing;
+using Patroni.Raft.Cli.Sandbox.Cluster;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Server;
@@ -12,6 +13,8 @@ using Patroni.Raft.Postgres.Processes;
 
 // Before anything else: a guard loads nothing that an agent or a command needs.
 if (args is [GuardProgram.Verb, ..]) return GuardProgram.Run(args.AsSpan(1));
+
+if (args is [SandboxHelper.Verb, ..]) return SandboxHelper.Run(args[1..]);
 
 args = AgentArguments.Normalize(args);
 

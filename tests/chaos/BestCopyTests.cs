@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -56,7 +56,7 @@ public sealed class BestCopyTests
 
     private static async Task RunAsync(ChaosCluster cluster, IEnumerable<DataFault> schedule, int seed, Report report)
     {
-        await using Workload workload = await Workload.StartAsync(cluster, seed);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, seed);
         var person = new Operator(cluster, report.Say);
         History? history = null;
         try

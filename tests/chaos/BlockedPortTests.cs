@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -17,7 +17,7 @@ public sealed class BlockedPortTests
     [Fact]
     public Task Synchronous_primary_that_nobody_reaches_is_replaced_and_loses_nothing() => RunAsync(Options with { SynchronousMode = "on" }, async cluster =>
     {
-        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
         foreach (bool rejects in new[] { false, true })
         {
             ChaosNode old = await cluster.PrimaryAsync();
@@ -35,7 +35,7 @@ public sealed class BlockedPortTests
     [Fact]
     public Task Operator_can_fail_over_from_a_primary_that_nobody_reaches() => RunAsync(new() { Ttl = 300, SynchronousMode = "on" }, async cluster =>
     {
-        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
         ChaosNode old = await cluster.PrimaryAsync();
         ChaosNode candidate = await Wait.ForAsync("a synchronous standby", async () =>
             (await cluster.WhereAsync(static node => node.PassesAsync("/sync"))).FirstOrDefault());
@@ -63,7 +63,7 @@ public sealed class BlockedPortTests
         }
         ChaosNode primary = await cluster.PrimaryAsync();
         string epoch = await primary.EpochAsync();
-        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
 
         cluster.Network.RefusePostgres(primary.Number);
         await Wait.UntilAsync("the primary to report it", async () => (await cluster.NoteOfAsync(primary))?.Contains("stays primary") == true);

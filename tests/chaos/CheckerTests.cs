@@ -1,4 +1,4 @@
-using Patroni.Raft.ChaosTests.Checking;
+using Patroni.Raft.Cli.Sandbox.Checking;
 using Patroni.Raft.StateMachine.Narrative;
 using Xunit;
 

@@ -1,7 +1,8 @@
 using Patroni.Raft.Agent.Instance;
-using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Patroni.Raft.StateMachine.Slots;
 using Xunit;
 
@@ -54,7 +55,7 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
     public Task A_full_data_disk_moves_the_primary_and_loses_nothing() => shared.RunAsync(async cluster =>
     {
         ChaosNode old = await cluster.PrimaryAsync();
-        await using Workload workload = await Workload.StartAsync(cluster, 1);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
         // Not to the last byte: a write probe that only waited for ENOSPC would find it after PostgreSQL did.
         old.DataDisk.Fill(leaveMegabytes: 12);
         await cluster.OtherPrimaryAsync(old);

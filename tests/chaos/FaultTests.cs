@@ -1,7 +1,7 @@
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -31,7 +31,7 @@ public sealed class FaultCluster : IAsyncLifetime
             await cluster.RunAsync(async () =>
             {
                 await cluster.WholeAsync();
-                await using Workload workload = await Workload.StartAsync(cluster, 1);
+                await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
                 await scenario(cluster, new Striker(cluster, workload.Ledger, _ => { }));
                 await cluster.WholeAsync();
                 await workload.MoreAsync(20);

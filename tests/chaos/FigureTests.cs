@@ -1,8 +1,8 @@
 using System.Globalization;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -67,7 +67,7 @@ public sealed class FigureTests
         failedWrites = 0;
         Verdict verdict;
         Ledger ledger;
-        await using (Workload workload = await Workload.StartAsync(cluster, 1))
+        await using (Workload workload = await Workload.StartAsync(cluster.DataNodes, 1))
         {
             var striker = new Striker(cluster, workload.Ledger, report.Say);
             for (int i = 0; i < rounds; i++)

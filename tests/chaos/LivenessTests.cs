@@ -1,9 +1,10 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -111,7 +112,7 @@ public sealed class LivenessTests
         {
             await ChaosCluster.RunAsync(options, async cluster =>
             {
-                await using Workload workload = await Workload.StartAsync(cluster, Seed);
+                await using Workload workload = await Workload.StartAsync(cluster.DataNodes, Seed);
                 await using NewClient client = await NewClient.StartAsync(cluster);
                 History? history = null;
                 try

@@ -1,8 +1,8 @@
 using System.Globalization;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -60,7 +60,7 @@ public sealed class MixedChaosTests
 
     private static async Task RunAsync(ChaosCluster cluster, string layout, IReadOnlyList<Fault> schedule, int seed, Report report)
     {
-        await using Workload workload = await Workload.StartAsync(cluster, seed);
+        await using Workload workload = await Workload.StartAsync(cluster.DataNodes, seed);
         History? history = null;
         try
         {

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 
 namespace Patroni.Raft.ChaosTests;
 

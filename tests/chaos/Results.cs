@@ -1,6 +1,6 @@
 using System.Text.Json;
-using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Checking;
 
 namespace Patroni.Raft.ChaosTests;
 

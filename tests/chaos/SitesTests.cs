@@ -1,9 +1,9 @@
 using System.Globalization;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Nemesis;
 using Patroni.Raft.ChaosTests.Sites;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests;
@@ -48,7 +48,7 @@ public sealed class SitesTests
         await sites.Writer.RunAsync(() => sites.Follower.RunAsync(async () =>
         {
             await sites.FormAsync();
-            await using Workload workload = await Workload.StartAsync(seed, [.. sites.Both]);
+            await using Workload workload = await Workload.StartAsync(sites.Both.SelectMany(static site => site.DataNodes), seed);
             History? history = null;
             try
             {

@@ -8,6 +8,7 @@ using Patroni.Raft.Cli.Completion;
 using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Restoring;
+using Patroni.Raft.Cli.Sandbox;
 using Patroni.Raft.Cli.Sql;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.StateMachine.Configuration;
@@ -66,6 +67,7 @@ public static class CommandLine
             NodeVerbs.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);
+            SandboxVerb.AddTo(root, terminal);
         }
         else
         {
@@ -106,7 +108,8 @@ public static class CommandLine
     // A misspelt option must not be taken for the name of a cluster or file.
     private static void RefuseUnknownOptions(Command command)
     {
-        foreach (var argument in command.Arguments)
+        // The sandbox's argument is another program's command line.
+        foreach (var argument in command.Arguments.Where(_ => command.Name != SandboxVerb.Name))
         {
             argument.Validators.Add(result =>
             {

@@ -49,6 +49,10 @@ internal static class HelpExamples
         "restore --to 2026-12-23T21:10:00Z",
         "restore --accept",
         "dr status",
+        "sandbox",
+        "sandbox --runs 5",
+        "sandbox --config dcs.yml --runs 20 -- ./my-app-tests",
+        "sandbox --schedule host-crash,switchover --junit report.xml",
     ];
 
     /// <summary>The examples of a command and its subcommands. The root command has none.</summary>

@@ -13,6 +13,7 @@ internal static class HelpGroups
         ("Connect to PostgreSQL", ["dsn", "query"]),
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
+        ("Test failover on this machine", ["sandbox"]),
         ("Maintain members", ["restart", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),
         ("Recover from a disaster", ["restore", "dr", "demote-cluster", "promote-cluster"]),

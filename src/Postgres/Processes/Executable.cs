@@ -14,6 +14,12 @@ public static class Executable
     public static string? WhyNotStarted(string command)
     {
         if (ShellWords.Split(command) is not [var word, ..]) return "the command is empty or has an unclosed quote";
+        return WhyNotRun(word);
+    }
+
+    /// <summary>Why a program, given as a path or as a name in PATH, cannot be started, or null.</summary>
+    public static string? WhyNotRun(string word)
+    {
         string file = ShellWords.Resolve(word);
         if (!file.Contains('/')) return $"'{word}' was not found in PATH; for shell syntax or built-ins, use sh -c '...'";
         return WhyNotExecuted(file) ?? (BeginOf(file) is { } begin ? WhyNotRead(file, begin) : null);

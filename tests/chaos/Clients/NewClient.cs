@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using Npgsql;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Postgres.Queries;
 
 namespace Patroni.Raft.ChaosTests.Clients;
 
@@ -57,7 +59,7 @@ internal sealed class NewClient : IAsyncDisposable
                 await command.ExecuteNonQueryAsync();
                 commits.Enqueue((begin, Ledger.Now, node));
             }
-            catch (Exception e) when (Client.IsExpected(e))
+            catch (Exception e) when (WorkloadConnection.IsExpected(e))
             {
                 // The gap between two commits is the result.
             }

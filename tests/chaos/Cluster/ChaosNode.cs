@@ -3,11 +3,12 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Npgsql;
 using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.Cli.Sandbox.Clients;
 
 namespace Patroni.Raft.ChaosTests.Cluster;
 
 /// <summary>One node in a network namespace of its own, with disks of its own: agent, guard and PostgreSQL are the processes in that namespace.</summary>
-internal sealed partial class ChaosNode : HarnessNode
+internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
 {
     private readonly ChaosCluster cluster;
     private readonly string netns;
@@ -136,6 +137,8 @@ internal sealed partial class ChaosNode : HarnessNode
         // A cancelled commit would be answered with success although no standby has it: a connection that takes too long is broken instead.
         Timeout = 3, CommandTimeout = 20, CancellationTimeout = -1,
     }.ConnectionString;
+
+    public string WorkloadConnectionString => ConnectionString();
 
     private static string WaitForNamespace(int processId)
     {

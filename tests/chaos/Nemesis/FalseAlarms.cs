@@ -2,6 +2,8 @@ using System.Diagnostics;
 using Npgsql;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Postgres.Queries;
 using Xunit;
 
 namespace Patroni.Raft.ChaosTests.Nemesis;
@@ -52,7 +54,7 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
     {
         string allowed = File.ReadLines($"/proc/{Postmaster}/status")
             .First(static line => line.StartsWith("Cpus_allowed_list:", StringComparison.Ordinal)).Split('\t')[1];
-        await using var observer = new Client(primary);
+        await using var observer = new WorkloadConnection(primary.ConnectionString());
         await observer.QueryAsync("SELECT 1");
         Shell.Run("taskset", "-cp", allowed.Split(',', '-')[^1], $"{Postmaster}");
         long busiest = 0;
@@ -68,11 +70,11 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
     /// <summary>Superuser sessions take the reserved connections too.</summary>
     private async Task<string> ExhaustConnectionsAsync()
     {
-        List<Client> held = [];
+        List<WorkloadConnection> held = [];
         int refusals = 0;
         async Task<bool> IsRefusedAsync()
         {
-            held.Add(new(primary));
+            held.Add(new(primary.ConnectionString()));
             if (await FailureOfAsync(held[^1]) != PostgresErrorCodes.TooManyConnections) return false;
             refusals++;
             return true;
@@ -80,7 +82,7 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
         await Wait.UntilAsync("'too many connections'", IsRefusedAsync);
         await RepeatAsync(IsRefusedAsync);
         await Wait.UntilAsync("'too many connections' at the end", IsRefusedAsync);
-        foreach (Client session in held) await session.DisposeAsync();
+        foreach (WorkloadConnection session in held) await session.DisposeAsync();
         return $"{refusals} connections were refused";
     }
 
@@ -112,7 +114,7 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
         }, 10_000));
         if (killsPostmaster) Postmaster = primary.PostmasterId();
         await Task.Delay(length);
-        await using var session = new Client(primary);
+        await using var session = new WorkloadConnection(primary.ConnectionString());
         await Wait.UntilAsync("the recovery to refuse a client",
             async () => await FailureOfAsync(session) == PostgresErrorCodes.CannotConnectNow, 20);
         primary.Thaw();
@@ -185,6 +187,6 @@ internal sealed class FalseAlarms(ChaosCluster cluster, ChaosNode primary, NewCl
         for (var watch = Stopwatch.StartNew(); watch.Elapsed < length; await Task.Delay(200)) await step();
     }
 
-    private static async Task<string?> FailureOfAsync(Client session) =>
+    private static async Task<string?> FailureOfAsync(WorkloadConnection session) =>
         (await Record.ExceptionAsync(() => session.QueryAsync("SELECT 1")) as PostgresException)?.SqlState;
 }

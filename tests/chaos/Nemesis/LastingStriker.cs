@@ -2,6 +2,8 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Postgres.Queries;
 
 namespace Patroni.Raft.ChaosTests.Nemesis;
 
@@ -115,8 +117,8 @@ internal sealed class LastingStriker(ChaosCluster cluster, Striker striker, NewC
     /// <summary>A backend sleeps for <c>commit_delay</c> while it holds WALWriteLock.</summary>
     private static async Task<Func<Task>> StopWalFlushAsync(ChaosNode node)
     {
-        var session = new Client(node);
-        await using var observer = new Client(node);
+        var session = new WorkloadConnection(node.ConnectionString());
+        await using var observer = new WorkloadConnection(node.ConnectionString());
         int backend = (int)(await session.QueryAsync("SELECT pg_backend_pid()"))![0];
         Task commits = session.QueryAsync("""
             DO $$ BEGIN

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using Patroni.Raft.ChaosTests.Checking;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Checking;
 using Patroni.Raft.StateMachine.Narrative;
 
 namespace Patroni.Raft.ChaosTests.Nemesis;

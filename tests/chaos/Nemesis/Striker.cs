@@ -1,8 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
 
 namespace Patroni.Raft.ChaosTests.Nemesis;
 
@@ -149,7 +150,7 @@ internal sealed class Striker(ChaosCluster cluster, Ledger ledger, Action<string
         {
             long thawed = Ledger.Now;
             node.Thaw();
-            ledger.Add(new Checking.Thaw(node.Name, new(thawed, Ledger.Now + (long)ThawLimit.TotalNanoseconds)));
+            ledger.Add(new Thaw(node.Name, new(thawed, Ledger.Now + (long)ThawLimit.TotalNanoseconds)));
         }
         // As the service manager would; an agent also ends by itself, for example when its Raft disk is full.
         foreach (ChaosNode any in cluster.Nodes) StartAgent(any);
@@ -212,7 +213,7 @@ internal sealed class Striker(ChaosCluster cluster, Ledger ledger, Action<string
 
     private void Watched(TimeSpan within)
     {
-        if (unwatched is { } time) ledger.Add(new Checking.Unwatched(time.Node.Name, new(time.Since, Ledger.Now + (long)within.TotalNanoseconds)));
+        if (unwatched is { } time) ledger.Add(new Unwatched(time.Node.Name, new(time.Since, Ledger.Now + (long)within.TotalNanoseconds)));
         unwatched = null;
     }
 

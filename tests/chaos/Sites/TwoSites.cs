@@ -1,10 +1,11 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Patroni.Raft.ChaosTests.Checking;
-using Patroni.Raft.ChaosTests.Clients;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Postgres.Queries;
 
 namespace Patroni.Raft.ChaosTests.Sites;
 
@@ -149,7 +150,7 @@ internal sealed partial class TwoSites : IAsyncDisposable
             await primary.SqlAsync<int>("SET synchronous_commit = local; CREATE TABLE IF NOT EXISTS arrivals (id bigserial PRIMARY KEY); SELECT 1");
             return await primary.SqlAsync<long>("SET synchronous_commit = local; INSERT INTO arrivals DEFAULT VALUES RETURNING id");
         }
-        catch (Exception e) when (Client.IsExpected(e))
+        catch (Exception e) when (WorkloadConnection.IsExpected(e))
         {
             return 0;
         }
@@ -161,7 +162,7 @@ internal sealed partial class TwoSites : IAsyncDisposable
         {
             return await node.SqlAsync<long>($"SELECT count(*) FROM arrivals WHERE id = {row}") == 1;
         }
-        catch (Exception e) when (Client.IsExpected(e))
+        catch (Exception e) when (WorkloadConnection.IsExpected(e))
         {
             return false;
         }

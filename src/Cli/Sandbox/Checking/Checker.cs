@@ -1,4 +1,4 @@
-namespace Patroni.Raft.ChaosTests.Checking;
+namespace Patroni.Raft.Cli.Sandbox.Checking;
 
 /// <summary>
 /// Judges what clients saw. Pure. Lists only grow, and every acknowledged append has one position for ever; so the final list decides about
@@ -15,7 +15,8 @@ internal static class Checker
         CheckClients(history, anomalies);
         int excusedReads = CheckReads(history, appends, anomalies, out int vanished);
 
-        List<(Span, Reign)> accepted = [.. history.Appends.Where(append => append.Accepted is not null)
+        List<(Span, Reign)> accepted = [.. history.Appends
+            .Where(append => append.Accepted is not null && !(history.IsAsynchronous && IsThaw(history, append.Node, append.Span)))
             .Select(append => (append.Span, append.Accepted!.Reign))];
         List<Pulse> managed = [.. history.Pulses.Where(pulse => !history.HandPromotions.Contains(new(pulse.Reign.Node, pulse.Reign.Postmaster)))];
         List<Pulse> watched = [.. managed.Where(pulse => !IsUnwatched(history, pulse))];
@@ -90,7 +91,8 @@ internal static class Checker
             if (append.Accepted is not { } accepted) continue;
             if (!positions.TryGetValue(append.Key, out Dictionary<long, int>? list) || !list.TryGetValue(append.Id, out int position))
                 anomalies.Add(
-                    new(AnomalyKind.Lost, $"append {append.Id} of list {append.Key}, acknowledged by {append.Node} on timeline {accepted.Reign.Timeline}"));
+                    new(AnomalyKind.Lost, $"append {append.Id} of list {append.Key}, acknowledged by {append.Node} on timeline {accepted.Reign.Timeline}")
+                    { AcknowledgedAt = append.Span.End });
             else if (position != accepted.Position)
                 anomalies.Add(
                     new(AnomalyKind.Reordered, $"append {append.Id} of list {append.Key} was acknowledged at {accepted.Position} and is at {position}"));

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.ChaosTests.Checking;
+namespace Patroni.Raft.Cli.Sandbox.Checking;
 
 /// <summary>
 /// Whether two nodes accepted writes at one instant. Overlapping writes prove nothing: an acknowledgement may be late. But a life of a

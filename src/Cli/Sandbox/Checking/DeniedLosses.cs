@@ -1,6 +1,6 @@
 using Patroni.Raft.StateMachine.Narrative;
 
-namespace Patroni.Raft.ChaosTests.Checking;
+namespace Patroni.Raft.Cli.Sandbox.Checking;
 
 /// <summary>
 /// Compares what <c>explain</c> says with the rows that clients lost. A row was lost by one of the failovers between its own timeline and the timeline of

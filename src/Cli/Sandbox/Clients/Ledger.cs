@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using Patroni.Raft.ChaosTests.Checking;
+using Patroni.Raft.Cli.Sandbox.Checking;
 
-namespace Patroni.Raft.ChaosTests.Clients;
+namespace Patroni.Raft.Cli.Sandbox.Clients;
 
 /// <summary>Collects what all clients saw.</summary>
 internal sealed partial class Ledger

@@ -1,6 +1,6 @@
 using Patroni.Raft.StateMachine.Narrative;
 
-namespace Patroni.Raft.ChaosTests.Checking;
+namespace Patroni.Raft.Cli.Sandbox.Checking;
 
 /// <summary>When something began and ended, CLOCK_MONOTONIC nanoseconds: all nodes and clients share one host and hence one clock.</summary>
 internal readonly record struct Span(long Begin, long End);
@@ -75,6 +75,8 @@ internal sealed record History
     /// long as that lasts. Nothing that waits for standbys is acknowledged there meanwhile.
     /// </summary>
     public TimeSpan LeaseNotAwaited { get; init; }
+    /// <summary>Whether appends wait for no standby. A thawed node can then acknowledge appends, as it can acknowledge pulses.</summary>
+    public bool IsAsynchronous { get; init; }
     /// <summary>The lists at the end, as the last primary shows them when everything is whole again.</summary>
     public IReadOnlyDictionary<int, long[]> Final { get; init; } = new Dictionary<int, long[]>();
 }

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.ChaosTests.Checking;
+namespace Patroni.Raft.Cli.Sandbox.Checking;
 
 /// <summary>What may be wrong with a history.</summary>
 internal enum AnomalyKind
@@ -26,6 +26,9 @@ internal enum AnomalyKind
 /// <param name="Detail">The evidence, in one sentence.</param>
 internal sealed record Anomaly(AnomalyKind Kind, string Detail)
 {
+    /// <summary>For a lost append, the time of its acknowledgement.</summary>
+    public long? AcknowledgedAt { get; init; }
+
     public override string ToString() => $"{Kind}: {Detail}";
 }
 

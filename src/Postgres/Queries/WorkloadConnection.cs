@@ -1,20 +1,22 @@
 using Npgsql;
-using Patroni.Raft.ChaosTests.Cluster;
 
-namespace Patroni.Raft.ChaosTests.Clients;
+namespace Patroni.Raft.Postgres.Queries;
 
-/// <summary>A connection to one node that is opened when it is needed and thrown away after every failure.</summary>
-internal sealed class Client(ChaosNode node) : IAsyncDisposable
+/// <summary>A test client's connection to one server. It is opened on demand and closed after every failure.</summary>
+/// <param name="connectionString">In Npgsql's format, without pooling.</param>
+public sealed class WorkloadConnection(string connectionString) : IAsyncDisposable
 {
+    private readonly NpgsqlDataSource source = new NpgsqlSlimDataSourceBuilder(connectionString).Build();
     private NpgsqlConnection? connection;
     private bool warned;
 
-    /// <summary>Whether the last statement was sent at all: one that was not has done nothing.</summary>
+    /// <summary>Whether the last statement was sent. A statement that was not sent has had no effect.</summary>
     public bool Sent { get; private set; }
 
     /// <summary>
-    /// Runs a statement; returns its first row, or null when it has none. A commit that was answered with a warning counts as failed: it may be on no standby.
+    /// Runs a statement and returns its first row, or null without rows. A commit with a warning counts as failed, because it may be on no standby.
     /// </summary>
+    /// <exception cref="Exception">An error for which <see cref="IsExpected"/> is true.</exception>
     public async Task<object[]?> QueryAsync(string sql, params object[] values)
     {
         Sent = false;
@@ -22,7 +24,7 @@ internal sealed class Client(ChaosNode node) : IAsyncDisposable
         {
             if (connection is null)
             {
-                connection = new(node.ConnectionString());
+                connection = source.CreateConnection();
                 connection.Notice += (_, notice) => warned |= notice.Notice.InvariantSeverity == "WARNING";
                 await connection.OpenAsync();
             }
@@ -48,20 +50,28 @@ internal sealed class Client(ChaosNode node) : IAsyncDisposable
         }
         catch (Exception e) when (IsExpected(e))
         {
-            // What PostgreSQL refused leaves the connection as it was.
-            if (e is not PostgresException { SqlState: "25006" }) await CloseAsync();
+            if (!IsReadOnly(e)) await CloseAsync();
             throw;
         }
     }
 
+    /// <summary>Whether a fault of the server or the network can cause the error.</summary>
     public static bool IsExpected(Exception e) =>
         e is NpgsqlException or TimeoutException or IOException or OperationCanceledException or ObjectDisposedException or InvalidOperationException;
 
-    /// <summary>One line for the report, without what differs from time to time.</summary>
+    /// <summary>Whether a standby refused a write. The connection stays usable.</summary>
+    public static bool IsReadOnly(Exception e) => e is PostgresException { SqlState: PostgresErrorCodes.ReadOnlySqlTransaction };
+
+    /// <summary>One line that is the same for every occurrence of the error.</summary>
     public static string Brief(Exception e) =>
         e is PostgresException p ? $"{p.SqlState} {p.MessageText}" : $"{e.GetType().Name} {e.InnerException?.GetType().Name}";
 
-    public async ValueTask DisposeAsync() => await CloseAsync();
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await CloseAsync();
+        await source.DisposeAsync();
+    }
 
     private async Task CloseAsync()
     {

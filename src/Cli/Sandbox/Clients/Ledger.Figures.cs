@@ -1,12 +1,12 @@
-using Patroni.Raft.ChaosTests.Checking;
+using Patroni.Raft.Cli.Sandbox.Checking;
 
-namespace Patroni.Raft.ChaosTests.Clients;
+namespace Patroni.Raft.Cli.Sandbox.Clients;
 
 /// <summary>Figures of one fault, from what clients saw since it struck; nanoseconds.</summary>
 internal sealed partial class Ledger
 {
-    /// <summary>The longest time between two acknowledged appends, whoever acknowledged them.</summary>
-    public long LongestOutage(long since)
+    /// <summary>The longest time between two acknowledged appends on any node, optionally with the time since the last one.</summary>
+    public long LongestOutage(long since, bool includesNow = false)
     {
         long longest = 0, last = since;
         foreach (long at in appends.Where(append => append.Accepted is not null).Select(append => append.Span.End).Where(end => end >= since).Order())
@@ -14,7 +14,7 @@ internal sealed partial class Ledger
             longest = Math.Max(longest, at - last);
             last = at;
         }
-        return longest;
+        return includesNow ? Math.Max(longest, Now - last) : longest;
     }
 
     /// <summary>From the last acknowledgement of a node to the first write that another accepted; null when one of them accepted none.</summary>

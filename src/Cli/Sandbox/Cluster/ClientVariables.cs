@@ -1,0 +1,31 @@
+namespace Patroni.Raft.Cli.Sandbox.Cluster;
+
+/// <summary>The environment that connects clients to a sandbox.</summary>
+internal static class ClientVariables
+{
+    /// <summary>libpq prefers these variables to the sandbox's, so they could send a test to another database.</summary>
+    public static IReadOnlyList<string> Removed { get; } = ["PGHOSTADDR", "PGSERVICE", "PGREQUIRESSL", "PGCHANNELBINDING", "PGSSLNEGOTIATION"];
+
+    public static OrderedDictionary<string, string> Of(SandboxCluster cluster)
+    {
+        string Each(Func<SandboxNode, string> part) => string.Join(',', cluster.Nodes.Select(part));
+        string hosts = Each(static node => $"127.0.0.1:{node.PostgresPort}"), password = cluster.Password;
+        return new()
+        {
+            ["DATABASE_URL"] = $"postgresql://postgres:{password}@{hosts}/postgres?target_session_attrs=read-write&connect_timeout=2",
+            ["PGHOST"] = Each(static _ => "127.0.0.1"),
+            ["PGPORT"] = Each(static node => $"{node.PostgresPort}"),
+            ["PGUSER"] = "postgres",
+            ["PGPASSWORD"] = password,
+            ["PGDATABASE"] = "postgres",
+            ["PGTARGETSESSIONATTRS"] = "read-write",
+            ["PGCONNECT_TIMEOUT"] = "2",
+            ["PGSSLMODE"] = "disable",
+            ["SANDBOX_HOSTS"] = hosts,
+            ["SANDBOX_API_URLS"] = Each(static node => node.ApiUrl),
+            ["SANDBOX_API_USER"] = SandboxCluster.ApiUser,
+            ["SANDBOX_API_PASSWORD"] = password,
+            ["PATRONICTL_CONFIG_FILE"] = cluster.Plan.Directory.ClusterFile,
+        };
+    }
+}

@@ -1,0 +1,66 @@
+using Patroni.Raft.Cli.Sandbox.Checking;
+using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Cli.Sandbox.Cluster;
+
+namespace Patroni.Raft.Cli.Sandbox.Faults;
+
+/// <summary>Applies a fault to the primary, and ends the fault.</summary>
+internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger)
+{
+    /// <summary>A resumed PostgreSQL can run before its guard does. This is a documented limit of fencing, so the checker excuses this time.</summary>
+    private static readonly TimeSpan ThawLimit = TimeSpan.FromSeconds(3);
+
+    /// <summary>Returns when the fault has ended. <see cref="SandboxCluster.RecoverAsync"/> restarts a killed agent.</summary>
+    /// <exception cref="TimeoutException">The expected failover or switchover did not happen.</exception>
+    public async Task InjectAsync(Fault fault, SandboxNode primary, CancellationToken cancellation)
+    {
+        Task LastAsync() => fault.Duration is { } seconds ? Task.Delay(TimeSpan.FromSeconds((double)seconds), cancellation)
+            : Poll.ForAsync($"a failover from {primary.Name}", cluster.Patience, () => cluster.PrimaryAsync(except: primary), cancellation);
+
+        switch (fault.Kind)
+        {
+            case FaultKind.HostCrash:
+                primary.Crash();
+                await LastAsync();
+                break;
+            case FaultKind.PostgresCrash:
+                await Poll.UntilAsync($"a postmaster on {primary.Name}", cluster.Patience, () => Task.FromResult(primary.KillPostmaster()), cancellation);
+                break;
+            case FaultKind.Freeze:
+                _ = primary.Processes.Freeze();
+                await LastAsync();
+                long thawed = Ledger.Now;
+                primary.Processes.Thaw();
+                ledger.Add(new Thaw(primary.Name, new(thawed, Ledger.Now + (long)ThawLimit.TotalNanoseconds)));
+                break;
+            case FaultKind.AgentCrash:
+                primary.KillAgent();
+                await LastAsync();
+                break;
+            case FaultKind.Switchover:
+                await SwitchOverAsync(primary, cancellation);
+                break;
+            case FaultKind.Partition:
+                cluster.Network.Isolate(primary.Name);
+                await LastAsync();
+                cluster.Network.Heal();
+                break;
+        }
+    }
+
+    // A standby that lags under the command's load is refused as a candidate until it has caught up.
+    private async Task SwitchOverAsync(SandboxNode primary, CancellationToken cancellation)
+    {
+        string? refusal = null;
+        try
+        {
+            await Poll.UntilAsync($"a switchover from {primary.Name}", cluster.Patience, async () =>
+                await cluster.PrimaryAsync(except: primary) is not null || (refusal = await cluster.SwitchOverAsync(primary, cancellation)) is null,
+                cancellation);
+        }
+        catch (TimeoutException e)
+        {
+            throw new TimeoutException($"{e.Message} The last response was: {refusal}", e);
+        }
+    }
+}
