@@ -37,15 +37,18 @@ internal sealed class DerivedSecrets
     });
 
     /// <summary>The group's key pair on P-256, equal on all nodes.</summary>
-    public ECDsa CreateKeyPair()
+    public ECDsa CreateKeyPair() => ECDsa.Create(PrivateKey("tls key pair"));
+
+    /// <summary>A private key on P-256 for one purpose.</summary>
+    public ECParameters PrivateKey(string purpose)
     {
         // 48 bytes reduced modulo the order: the bias is below 2^-128 (FIPS 186-5, A.2.1).
-        var wide = new BigInteger(Derive("tls key pair", 48), isUnsigned: true, isBigEndian: true);
+        var wide = new BigInteger(Derive(purpose, 48), isUnsigned: true, isBigEndian: true);
         var secret = (wide % (P256Order - 1)) + 1;
         var d = new byte[32];
         var bytes = secret.ToByteArray(isUnsigned: true, isBigEndian: true);
         bytes.CopyTo(d, d.Length - bytes.Length);
-        return ECDsa.Create(new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = d });
+        return new ECParameters { Curve = ECCurve.NamedCurves.nistP256, D = d };
     }
 
     public byte[] Derive(string purpose, int length)

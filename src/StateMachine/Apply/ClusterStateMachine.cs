@@ -99,6 +99,8 @@ public static partial class ClusterStateMachine
         CommandTag.CommitUpgrade => Upgrade(context, (CommitUpgrade)c),
         CommandTag.RollBackUpgrade => RollBack(context),
         CommandTag.FinishUpgrade => Finish(context, (FinishUpgrade)c),
+        CommandTag.IssueJoinToken => JoinTokenRules.Issue(context, (IssueJoinToken)c),
+        CommandTag.UseJoinToken => JoinTokenRules.Use(context, (UseJoinToken)c),
     };
 #pragma warning restore CS8524
 }

@@ -165,6 +165,8 @@ public static class CommandCodec
         CommandTag.CommitUpgrade => CommitUpgrade.Read(ref r),
         CommandTag.RollBackUpgrade => RollBackUpgrade.Read(ref r),
         CommandTag.FinishUpgrade => FinishUpgrade.Read(ref r),
+        CommandTag.IssueJoinToken => IssueJoinToken.Read(ref r),
+        CommandTag.UseJoinToken => UseJoinToken.Read(ref r),
     };
 #pragma warning restore CS8524
 }

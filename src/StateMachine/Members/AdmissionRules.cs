@@ -64,7 +64,7 @@ public static class AdmissionRules
                 ? Wait("join.added", $"{own.RaftAddress} is already a voter and is waiting to receive the Raft log")
                 // What the lost log had acknowledged must not be outvoted by an empty one.
                 : Refuse("join.directory-lost", $"{own.Name} at {own.RaftAddress} is already a voter, but its Raft directory is empty, so its Raft log was lost. "
-                    + $"Run `patroni-raft raft remove {own.Name}` on another node; this node then joins automatically");
+                    + $"Run `patroni-raft join --replace` on {own.Name}, or `patroni-raft raft remove {own.Name}` on another node");
         }
         // Its agent would end as soon as it was a voter, and the next failure would cost the quorum.
         if (applicant.SystemIdentifier != 0 && state.SystemIdentifier != 0 && applicant.SystemIdentifier != state.SystemIdentifier

@@ -77,6 +77,8 @@ public static class EventSentences
         NodeModeSet { Mode: NodeMode.Fence } e => e.Order.After($"{e.Node} was manually fenced"),
         NodeModeSet e => e.Order.After($"{e.Node} was put into node maintenance"),
         NodeModeEnded e => $"the {(e.Mode == NodeMode.Fence ? "manual fence" : "node maintenance")} of {e.Node} {(e.Expired ? "expired" : "ended")}",
+        JoinTokenIssued e => $"a join token for {e.Uses} {(e.Uses == 1 ? "node" : "nodes")} was issued, valid until {TimeText.Utc(e.ExpiresUnixMs)}",
+        JoinTokenUsed e => $"{e.Node} used a join token; uses left: {e.UsesLeft}",
         RequestNoted e => $"{e.Node} received {e.Request} and responded with HTTP {e.Status}",
         ClusterWiped e => $"the cluster was removed: {e.Reason}",
         _ => throw new InvalidOperationException($"{happened.GetType().Name} has no sentence."),

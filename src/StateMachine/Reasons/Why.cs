@@ -294,6 +294,17 @@ internal static class Why
     public static readonly With<NodeName, long> NoTask = new("operation.no-task", "The task {1} of {0} is over, or its state is already recorded.");
     public static readonly With<long> NoOpenUpgrade = new("upgrade.not-open", "The upgrade of operation {0} is not in a state that allows this step.");
 
+    // Join tokens
+    public static readonly With<int, int> TokensLater = new("token.later",
+        "Join tokens need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+    public static readonly With<int, int> TokenLimits = new("token.limits", "A join token is valid for at most {0} days, and for 1 to {1} nodes.");
+    public static readonly Plain TokenUnknown = new("token.unknown",
+        "The cluster does not know this token, which may have expired. Run 'patroni-raft token' on a member for a new one.");
+    public static readonly With<string> TokenExpired = new("token.expired",
+        "The token expired at {0}. Run 'patroni-raft token' on a member for a new one.");
+    public static readonly With<int> TokenUsedUp = new("token.used-up",
+        "The token is used up (uses allowed: {0}). Run 'patroni-raft token' on a member for a new one.");
+
     /// <summary>The sentence of every code.</summary>
     public static IReadOnlyDictionary<string, string> Sentences => sentences;
 

@@ -69,6 +69,8 @@ public sealed record EventRecord(long Id, long Index, long UnixMs, string Rule, 
 [JsonDerivedType(typeof(UpgradeCommitted), "upgrade_committed")]
 [JsonDerivedType(typeof(UpgradeRolledBack), "upgrade_rolled_back")]
 [JsonDerivedType(typeof(UpgradeFinished), "upgrade_finished")]
+[JsonDerivedType(typeof(JoinTokenIssued), "join_token_issued")]
+[JsonDerivedType(typeof(JoinTokenUsed), "join_token_used")]
 public abstract record ClusterEvent;
 
 /// <summary>A node claimed the right to create the cluster.</summary>

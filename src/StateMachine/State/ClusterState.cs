@@ -85,6 +85,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public MajorUpgrade? Upgrade { get; init; }
 
+    /// <summary>The join tokens, oldest first; null before the first one.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<IssuedToken>? JoinTokens { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>

@@ -21,6 +21,8 @@ public static class ProblemCodes
     public const string Configuration = "config.not-applied";
     /// <summary>A disk is full, fails or hangs.</summary>
     public const string Disk = "disk.trouble";
+    /// <summary>The node waits for its Raft group to form, or to be added to it.</summary>
+    public const string GroupWait = "raft.waiting";
     /// <summary>The lease file cannot be written.</summary>
     public const string LeaseFile = "lease.unwritable";
     /// <summary>The leader has stopped renewing its lease. The node that is asked adds this problem.</summary>

@@ -22,4 +22,5 @@ internal enum CommandTag : byte
     TouchMemberWithWal = 128, StandWithContinuity, ClaimReclone, ReportDiscardedWal, RegisterPeerWithVote,
     StartOperation, AdvanceOperation, EndOperation, ReportTask,
     CommitUpgrade, RollBackUpgrade, FinishUpgrade,
+    IssueJoinToken, UseJoinToken,
 }

@@ -70,4 +70,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which a restore may branch off an earlier timeline than the cluster's.</summary>
     public const int AncestorRestoreLevel = 7;
+
+    /// <summary>The feature level from which the log knows <see cref="Commands.IssueJoinToken"/>.</summary>
+    public const int JoinTokensLevel = 7;
 }

@@ -1,0 +1,27 @@
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>Decides whether the cluster has enough nodes to survive the loss of any one of them.</summary>
+public static class FaultTolerance
+{
+    /// <summary>The code of the warning.</summary>
+    public const string Code = "availability.too-few-nodes";
+
+    /// <summary>The cause and the next step, or null if any single node may fail.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="voters">The number of voters, including those that have not registered yet.</param>
+    public static string? WhyNone(ClusterState state, int voters)
+    {
+        const string Start = "the cluster cannot survive a failure yet: ";
+        const string Join = "with 'patroni-raft token' and 'patroni-raft join'";
+        int witnesses = state.Peers.Values.Count(static peer => peer.Kind == PeerKind.Witness);
+        return voters switch
+        {
+            1 => $"{Start}it has one voter; add two nodes, or a node and a witness, {Join}",
+            2 => $"{Start}it has two voters, and the loss of either one loses the quorum; add a node{(witnesses == 0 ? " or a witness" : "")} {Join}",
+            > 2 when voters - witnesses < 2 => $"{Start}only one voter has PostgreSQL; add a node {Join}",
+            _ => null,
+        };
+    }
+}
