@@ -162,7 +162,7 @@ public sealed class ApiHost : IAsyncDisposable
         await app.DisposeAsync();
     }
 
-    private static WebApplication Build(
+    internal static WebApplication Build(
         ApiOptions options, IPAddress[] addresses, Certificates? certificates, ConnectionGate gate, SharedListener? shared, ILoggerFactory loggers)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new()
@@ -233,7 +233,7 @@ public sealed class ApiHost : IAsyncDisposable
         });
     }
 
-    private static async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation)
+    internal static async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation)
     {
         if (host is "*" or "") return [Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any];
         if (IPAddress.TryParse(host, out IPAddress? address)) return [address];

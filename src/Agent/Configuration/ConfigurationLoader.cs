@@ -62,10 +62,11 @@ public static class ConfigurationLoader
             return new(null, [new("", "No configuration file was given. Use -c FILE.", ConfigurationProblemKind.Missing)], notices);
         }
 
-        var schema = request.Witness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;
+        bool isWitness = request.Witness || SettingReader.Boolean(document.Find("raft.witness")) == true;
+        var schema = isWitness ? LocalConfigurationSchema.Witness : LocalConfigurationSchema.Root;
         var local = ForeignSections.TakeOut(document, problems);
         local = new SecretFileKeys(request.Path, request.Environment, request.BaseDirectory, problems)
-            .Resolve(local, path => !request.Witness || path.Split('.')[0] is not ("postgresql" or "pooler"));
+            .Resolve(local, path => !isWitness || path.Split('.')[0] is not ("postgresql" or "pooler"));
         new SettingValidator(schema, SettingPlaces.Local, problems).Validate(local);
         if (problems.Any(static p => LocalConfigurationSchema.ForeignStores.Contains(p.Path)))
         {
@@ -73,7 +74,7 @@ public static class ConfigurationLoader
             problems.RemoveAll(static p => p is { Path: "raft", Kind: ConfigurationProblemKind.Missing });
         }
 
-        LocalConfigurationRules.Check(local, request.Witness, request.BaseDirectory, problems, notices);
+        LocalConfigurationRules.Check(local, isWitness, request.BaseDirectory, problems, notices);
         LocalNotices.Add(schema, local, notices);
         notices = [.. notices.Take(ConfigurationProblem.MaxReported).Select(static notice => ConfigurationProblem.Shorten(notice))];
         if (problems.Count > 0)
@@ -82,7 +83,7 @@ public static class ConfigurationLoader
             return new(null, [.. shown.Select(p => SettingAdvice.For(schema, p))], notices);
         }
 
-        var node = NodeConfigurationReader.Read(local, request.Witness, source, request.BaseDirectory, [.. notices]);
+        var node = NodeConfigurationReader.Read(local, isWitness, source, request.BaseDirectory, [.. notices]);
         try
         {
             return new(node with { Postgresql = node.Postgresql?.After(UpgradeRecord.Read(node.Raft.DataDirectory, node.Postgresql.DataDirectory)) }, [],

@@ -53,6 +53,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
             {
                 Name = old.Name,
                 Scope = old.Scope,
+                IsWitness = old.IsWitness,
                 Namespace = old.Namespace,
                 Raft = old.Raft with { IsVoter = next.Raft.IsVoter, Password = passwords.Password, SecondPassword = passwords.SecondPassword },
                 RestApi = next.RestApi with { Listen = old.RestApi.Listen, IsHttps = old.RestApi.IsHttps },

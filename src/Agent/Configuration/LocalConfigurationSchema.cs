@@ -155,6 +155,7 @@ public static class LocalConfigurationSchema
             "join_policy", "With 'join': auto joins automatically, and ask waits for 'patroni-raft raft add'. The default is auto with raft.password, otherwise ask.",
             ["ask", "auto"], "", Local),
         Of("voter", SettingType.Boolean, "Whether this node votes in the Raft group. A non-voter does not count for the quorum, and acts as if it had the tags nofailover and nosync. A reload applies a change.", "true", Local),
+        Of("witness", SettingType.Boolean, "Run this node as a witness, without PostgreSQL. The command 'witness' has the same effect.", "false", Local),
         Ranged("election_timeout", SettingType.Duration, "Time without a heartbeat from the Raft leader before a Raft election starts. Randomized up to 1.5 times this value.", 100, 30_000,
             "500ms", Local),
         Of("min_timeout", SettingType.Duration, "Patroni's minimum Raft election timeout. Used if election_timeout is absent.", "", Local),

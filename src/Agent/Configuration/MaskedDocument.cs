@@ -11,6 +11,9 @@ public static partial class MaskedDocument
     /// <summary>The document with every secret masked.</summary>
     public static SettingMap Of(SettingMap document) => Masked(LocalConfigurationSchema.Root, document);
 
+    /// <summary>Masks the passwords in URLs and in assignments such as <c>password=VALUE</c>.</summary>
+    public static string WithoutPasswords(string text) => InUrl().Replace(Assigned().Replace(text, "$1" + Mask), "$1" + Mask);
+
     private static SettingMap Masked(SettingSchema? schema, SettingMap map) => map with
     {
         Entries =
@@ -41,7 +44,7 @@ public static partial class MaskedDocument
 
     /// <summary>Commands, lines of pg_hba.conf and connection strings hold some, too.</summary>
     private static SettingValue WithoutPasswords(SettingValue value) => value is SettingScalar { Kind: SettingScalarKind.Text } scalar
-        ? scalar with { Text = InUrl().Replace(Assigned().Replace(scalar.Text, "$1" + Mask), "$1" + Mask) }
+        ? scalar with { Text = WithoutPasswords(scalar.Text) }
         : value;
 
     [GeneratedRegex("(?:^|[_.-])(?:password|passwd|passphrase|secret|token|key|apikey)$", RegexOptions.IgnoreCase)]

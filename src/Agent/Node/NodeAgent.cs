@@ -67,6 +67,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         }
     }
 
+    /// <inheritdoc/>
+    public override PostgresSettings Postgres => parts.Instance.Settings;
+
     /// <summary>Runs until the agent ends; returns the exit code.</summary>
     public async Task<int> RunAsync()
     {

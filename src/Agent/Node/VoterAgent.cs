@@ -2,7 +2,9 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
@@ -13,7 +15,7 @@ using Patroni.Raft.StateMachine.State;
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>What data nodes and witnesses answer alike: proposals, reads, and the members of the Raft group.</summary>
-public abstract partial class VoterAgent : ISecretsCheck
+public abstract partial class VoterAgent : ISecretsCheck, ILocalNode
 {
     /// <summary>For how long an agent that ends waits for each of its parts.</summary>
     private protected static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5);
@@ -37,6 +39,15 @@ public abstract partial class VoterAgent : ISecretsCheck
     }
 
     private protected Voter Voter { get; }
+
+    /// <summary>The version of the product.</summary>
+    public static string Version => Voter.Version;
+
+    /// <inheritdoc/>
+    public NodeConfiguration Configuration => Voter.Configuration.Current;
+
+    /// <inheritdoc/>
+    public virtual PostgresSettings? Postgres => null;
 
     /// <summary>The certificates that this node shows.</summary>
     public CertificateWatch Certificates => Voter.Certificates;

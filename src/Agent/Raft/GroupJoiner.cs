@@ -26,6 +26,9 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     /// <summary>Names the API of the Raft leader when another node was asked.</summary>
     public const string LeaderHeader = "Raft-Leader";
 
+    /// <summary>The header and the code of a response from a node that is waiting for its own group.</summary>
+    public const string CodeHeader = "Raft-Code", WaitingCode = "raft.waiting";
+
     // Above the time that the leader takes for a new voter's log.
     private static readonly TimeSpan AnswerLimit = TimeSpan.FromSeconds(75);
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(500);
@@ -38,6 +41,9 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     /// Whether this node has to ask: it waits to be added, may ask for it, and was never a registered member. One that was removed stays out.
     /// </summary>
     public bool IsNeeded => configuration.Current.Raft.AsksToJoin && !HasJoined && !raft.WasRegistered;
+
+    /// <summary>What the node is waiting for, in a sentence.</summary>
+    public string Reason => "waiting to be added to the Raft group" + (lastReason.Length > 0 ? $": {lastReason}" : "");
 
     private bool HasJoined => raft.IsMember || raft.IsNonVoter;
 
@@ -52,11 +58,11 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
             if (answer.Kind == AnswerKind.Refused) return answer.Reason;
             if (answer.Kind == AnswerKind.Added)
             {
-                await WaitForLogAsync(cancellation);
+                await WaitForLogAsync(LogLimit, cancellation);
                 continue;
             }
             if (answer.Reason != lastReason) LogWaiting(lastReason = answer.Reason);
-            await Task.Delay(pause, cancellation);
+            await WaitForLogAsync(pause, cancellation);
             pause = pause * 2 < LongestPause ? pause * 2 : LongestPause;
         }
         LogAdded();
@@ -69,7 +75,11 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     /// <summary>The first answer that decides something; the addresses are tried in order, and the leader as soon as one names it.</summary>
     private async Task<Answer> AskAllAsync(CancellationToken cancellation)
     {
-        var left = new Queue<string>(configuration.Current.Raft.Join.Select(url => url.ToString().TrimEnd('/')));
+        NodeConfiguration node = configuration.Current;
+        var left = new Queue<string>(node.Raft.Join.Where(url => url != new Uri(node.RestApi.Url)).Select(url => url.ToString().TrimEnd('/')));
+        // The first node of `init` names itself, so that it never starts a second cluster after it has lost its Raft directory.
+        if (left.Count == 0)
+            return new(AnswerKind.Later, "the Raft directory is empty, and raft.join names no other node; run 'patroni-raft join --replace TOKEN' on this machine");
         List<Answer> answers = [];
         HashSet<string> asked = [];
         while (left.TryDequeue(out string? url))
@@ -95,6 +105,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
         try
         {
             using HttpResponseMessage answer = await api.PostAsync(url + (raft.WantsVote ? RequestPath : NonVoterPath), Body(), limit.Token);
+            if (answer.Headers.TryGetValues(CodeHeader, out IEnumerable<string>? codes) && codes.Contains(WaitingCode))
+                return new(AnswerKind.Silent, $"{url} is not a member of a Raft group");
             string text = await answer.Content.ReadAsStringAsync(limit.Token);
             string? leader = answer.Headers.TryGetValues(LeaderHeader, out IEnumerable<string>? named) ? named.FirstOrDefault() : null;
             return answer.StatusCode switch
@@ -123,10 +135,10 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     }
 
     /// <summary>The new voter learns from the log that it is one.</summary>
-    private async Task WaitForLogAsync(CancellationToken cancellation)
+    private async Task WaitForLogAsync(TimeSpan time, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(LogLimit);
+        limit.CancelAfter(time);
         while (!HasJoined && !limit.IsCancellationRequested)
             await Task.Delay(TimeSpan.FromMilliseconds(50), limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();

@@ -47,4 +47,11 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(OperationRequest))]
 [JsonSerializable(typeof(OperationPlanResponse))]
 [JsonSerializable(typeof(OperationsResponse))]
+[JsonSerializable(typeof(TokenRequest))]
+[JsonSerializable(typeof(GroupKeyResponse))]
+[JsonSerializable(typeof(EnrollmentRequest))]
+[JsonSerializable(typeof(EnrollmentResponse))]
+[JsonSerializable(typeof(Enrollment))]
+[JsonSerializable(typeof(EnrollmentResult))]
+[JsonSerializable(typeof(IReadOnlyList<Agent.Setup.Finding>))]
 internal sealed partial class ApiJsonContext : JsonSerializerContext;

@@ -80,7 +80,7 @@ public sealed record ScheduledSwitchoverInfo(string At = "", string? From = null
 
 /// <summary>The key <c>raft</c> of the cluster.</summary>
 public sealed record ClusterDetails(
-    [Doc("Insecure settings of members; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null,
+    [Doc("Insecure settings of members, and a lack of fault tolerance; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null,
     [Doc("The running operation; absent when there is none.")] OperationInfo? Operation = null,
     [Doc("The major upgrade that is committed and not finished; absent when there is none.")] UpgradeInfo? Upgrade = null);
 
@@ -93,5 +93,5 @@ public sealed record UpgradeInfo(
     string NextStep,
     [Doc("The member that is kept for a rollback.")] string? Reserve = null);
 
-/// <summary>An insecure setting, and the members that have the setting.</summary>
+/// <summary>A risk, and the members that it applies to.</summary>
 public sealed record WarningInfo(string Code, string Message, IReadOnlyList<string> Members);

@@ -7,7 +7,7 @@ namespace Patroni.Raft.Api.Contracts;
 public static class ReplyCodes
 {
     /// <summary>The response header.</summary>
-    public const string Header = "Raft-Code";
+    public const string Header = Agent.Raft.GroupJoiner.CodeHeader;
 
     /// <summary>A switchover or failover did not finish in time, and may still complete.</summary>
     public const string HandoverUnknown = "handover.unknown";
@@ -17,4 +17,7 @@ public static class ReplyCodes
 
     /// <summary>The member is running another action.</summary>
     public const string Busy = "action.in_progress";
+
+    /// <summary>The node is waiting for its Raft group, and serves no request yet.</summary>
+    public const string Waiting = Agent.Raft.GroupJoiner.WaitingCode;
 }

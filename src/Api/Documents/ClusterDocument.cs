@@ -29,11 +29,14 @@ internal static class ClusterDocument
     {
         ClusterState state = snapshot.State;
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
-        var warnings = Omitted.IfEmpty(
+        WarningInfo[] ofCluster = FaultTolerance.WhyNone(state, snapshot.Raft.Peers) is { } tooFew
+            ? [new(FaultTolerance.Code, tooFew, [.. state.Peers.Values.Where(static peer => !peer.IsNonVoter).Select(static peer => peer.Name.Value)])]
+            : [];
+        var warnings = Omitted.IfEmpty(ofCluster.Concat(
             from member in state.Members.Values
             from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
             group member.Name.Value by code into members
-            select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members]));
+            select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members])));
         OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow) : null;
         UpgradeInfo? upgrade = state.Upgrade is { IsFinished: false } open
             ? new(open.From, open.To, open.IsRolledBack, $"{state.SystemIdentifier}", open.NextStep, open.KeptReserve?.Value)

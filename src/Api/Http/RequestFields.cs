@@ -33,6 +33,16 @@ internal static class RequestFields
         return usable.Deserialize(type);
     }
 
+    /// <summary>Reads a body that also has numbers or lists. Any mismatch is answered with 400.</summary>
+    public static async Task<T?> ReadTypedAsync<T>(HttpContext context) where T : class, IApiRequest
+    {
+        JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
+        if (json.Refusal is null && ApiJson.Read<T>(json.Root.GetRawText()) is { } request) return request;
+        await Reply.Text(context, 400, json.Refusal
+            ?? $"A field is missing, unknown or of the wrong type. The fields are {string.Join(", ", ApiJson.TypeInfo<T>().Properties.Select(static key => key.Name))}.");
+        return null;
+    }
+
     private static bool IsRequired(JsonPropertyInfo key) => key.AssociatedParameter is { HasDefaultValue: false };
 
     private static string? Problem(JsonElement body, JsonTypeInfo type)

@@ -254,6 +254,22 @@ internal static class RouteTable
         Route("GET", "/raft/secrets", Administrator, SecretEndpoints.Get)
             .About("Fingerprints of the passwords that this node has loaded. Used by patroni-raft secrets.")
             .Returns<SecretsResponse>("The fingerprints, and the password that each role has in this node's PostgreSQL."),
+        Route("POST", "/raft/inspection", RaftGroup, InspectionEndpoints.Post)
+            .About("Run the checks of patroni-raft doctor on this node. Changes nothing.")
+            .Takes<InspectionRequest>()
+            .Returns<InspectionResponse>("The members, the failed probes and the results of the checks.").Returns(Invalid),
+        Route("POST", "/raft/tokens", RaftGroup, JoinTokenEndpoints.Issue)
+            .About("Record a join token. Used by patroni-raft token.")
+            .Takes<TokenRequest>()
+            .Returns(200, "Recorded.").Returns(Invalid, Unavailable),
+        Route("GET", "/raft/keys/{fingerprint}", Open, JoinTokenEndpoints.Key)
+            .About("The public key that a join token names. Used by patroni-raft join.")
+            .Takes(new RouteParameter("path", "fingerprint", "The fingerprint from the token."))
+            .Returns<GroupKeyResponse>("The key.").Returns(404, "The cluster has no such key."),
+        Route("POST", "/raft/enrollment", Open, JoinTokenEndpoints.Enroll)
+            .About("An encrypted request that contains a join token. Used by patroni-raft join.")
+            .Takes<EnrollmentRequest>()
+            .Returns<EnrollmentResponse>("The encrypted response.").Returns(403, "The token is unknown, expired or used up.").Returns(Invalid, NoQuorum),
         Route("POST", "/raft/transfer", RaftGroup, RaftEndpoints.Transfer)
             .About("Change the Raft leader. The primary does not change.")
             .Takes<TransferRequest>()

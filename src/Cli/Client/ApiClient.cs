@@ -172,6 +172,20 @@ public sealed class ApiClient : IDisposable
         }
     }
 
+    /// <summary>Sends a request that may be repeated to one node. Returns the cause if no response arrives in time.</summary>
+    public async Task<(ApiAnswer? Answer, string Failure)> TrySendAsync(
+        Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan limit, CancellationToken cancellation)
+    {
+        try
+        {
+            return (await SendAsync(node, method, path, body, limit, cancellation), "");
+        }
+        catch (Exception e) when (e is HttpRequestException or TimeoutException)
+        {
+            return (null, RequestFailure.Of(node, e));
+        }
+    }
+
     /// <summary>Reads a record from one node; <c>null</c> when there is no node, no response, or another response.</summary>
     public async Task<T?> TryReadAsync<T>(Uri? node, string path, CancellationToken cancellation) where T : class =>
         node is null ? null : (await TryGetAsync(node, path, cancellation))?.As<T>();
@@ -323,6 +337,8 @@ public sealed class ApiClient : IDisposable
             using var answer = await http.SendAsync(request, limit.Token);
             // Nodes send UTF-8. ReadAsStringAsync would throw on an unknown charset of another server.
             var text = Encoding.UTF8.GetString(await answer.Content.ReadAsByteArrayAsync(limit.Token));
+            if (answer.Headers.TryGetValues(ReplyCodes.Header, out var code) && code.Contains(ReplyCodes.Waiting))
+                throw new NodeWaitingException(ApiJson.Read<StatusResponse>(text)?.Raft?.Reason ?? "waiting for its Raft group");
             if ((int)answer.StatusCode == 401 && PasswordProblem is not null) text = $"{text.TrimEnd()}; {PasswordProblem}";
             return new((int)answer.StatusCode, text, answer.Headers.ETag?.ToString())
             {

@@ -31,6 +31,18 @@ internal sealed class ClientOptionSet
     /// <summary>The value of <c>-c</c>.</summary>
     public string? ConfigFile(ParseResult parsed) => parsed.GetValue(file);
 
+    /// <summary>The addresses of <c>-d</c>.</summary>
+    public IReadOnlyList<Uri> Addresses(ParseResult parsed) => ClusterDiscovery.Addresses(parsed.GetValue(addresses) ?? "", parsed.GetValue(insecure));
+
+    /// <summary>Opens the cluster for a command whose requests are all signed or need no credentials.</summary>
+    public SignedClient OpenSigned(ParseResult parsed)
+    {
+        var options = new ClientOptions(parsed.GetValue(file), parsed.GetValue(addresses), parsed.GetValue(insecure));
+        var client = new SignedClient(ClusterDiscovery.OfProcess().Find(options), options.Insecure);
+        client.Api.ChangeReason = parsed.GetValue(reason) ?? "";
+        return client;
+    }
+
     /// <summary>Opens the cluster that the options point to.</summary>
     public ClusterClient Open(ParseResult parsed) => Open(parsed, parsed.GetValue(file));
 

@@ -52,7 +52,7 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
             var isTls = options.Insecure || ctl.Insecure || ctl.CaCert is not null || ctl.CertFile is not null;
             return file with
             {
-                Urls = [.. given.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(a => Address(a, isTls))],
+                Urls = Addresses(given, isTls),
                 Origin = ""
             };
         }
@@ -156,6 +156,10 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
                 PasswordProblem = configuration.PasswordProblem,
             };
     }
+
+    /// <summary>Reads the comma-separated addresses of <c>-d</c>.</summary>
+    internal static ImmutableArray<Uri> Addresses(string text, bool isTls) =>
+        [.. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(a => Address(a, isTls))];
 
     private static Uri Address(string text, bool isTls)
     {

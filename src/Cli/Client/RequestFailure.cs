@@ -16,6 +16,7 @@ internal static class RequestFailure
         var address = $"{node.Host}:{node.Port}";
         var kind = (error as HttpRequestException)?.HttpRequestError;
         var cause = error.GetBaseException();
+        if (error is NodeWaitingException) return $"{address} is {error.Message}.";
         if (error is TimeoutException)
             return $"{address} did not respond in time. Check the host, the agent and the firewall.";
         if (kind == HttpRequestError.NameResolutionError)

@@ -5,10 +5,12 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Completion;
+using Patroni.Raft.Cli.Doctor;
 using Patroni.Raft.Cli.Help;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Restoring;
 using Patroni.Raft.Cli.Sandbox;
+using Patroni.Raft.Cli.Setup;
 using Patroni.Raft.Cli.Sql;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.StateMachine.Configuration;
@@ -65,6 +67,8 @@ public static class CommandLine
         if (program == ProgramName.Product)
         {
             NodeVerbs.AddTo(root, client, terminal);
+            SetupVerbs.AddTo(root, client, terminal);
+            DoctorVerb.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);
             SandboxVerb.AddTo(root, terminal);

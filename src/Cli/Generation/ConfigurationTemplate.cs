@@ -113,7 +113,7 @@ public static class ConfigurationTemplate
         ("postgresql", postgres),
         ("tags", Map(("failover_priority", Number(1)), ("clonefrom", Flag(false)), ("noloadbalance", Flag(false)))));
 
-    private static SettingMap Timings() =>
+    internal static SettingMap Timings() =>
         Map(("ttl", Number(10)), ("loop_wait", Number(2)), ("retry_timeout", Number(3)), ("maximum_lag_on_failover", Number(1_048_576)));
 
     private static SettingMap Parameters(RunningInstance instance, string configDirectory, Func<string, bool> wanted)
@@ -160,18 +160,18 @@ public static class ConfigurationTemplate
         return text.ToString();
     }
 
-    private static SettingMap Map(params ReadOnlySpan<(string Key, SettingValue Value)> entries)
+    internal static SettingMap Map(params ReadOnlySpan<(string Key, SettingValue Value)> entries)
     {
         var result = SettingMap.Empty;
         foreach (var (key, value) in entries) result = result.With(key, value);
         return result;
     }
 
-    private static SettingList List(IEnumerable<string> items) => new([.. items.Select(static item => (SettingValue)Text(item))]);
+    internal static SettingList List(IEnumerable<string> items) => new([.. items.Select(static item => (SettingValue)Text(item))]);
 
-    private static SettingScalar Text(string text) => new(text, SettingScalarKind.Text);
+    internal static SettingScalar Text(string text) => new(text, SettingScalarKind.Text);
 
     private static SettingScalar Number(long number) => new(number.ToString(CultureInfo.InvariantCulture), SettingScalarKind.Number);
 
-    private static SettingScalar Flag(bool on) => new(on ? "true" : "false", SettingScalarKind.Boolean);
+    internal static SettingScalar Flag(bool on) => new(on ? "true" : "false", SettingScalarKind.Boolean);
 }

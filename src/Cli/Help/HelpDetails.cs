@@ -8,6 +8,12 @@ internal static class HelpDetails
     /// <summary>The paragraph, or <c>null</c> if the description is enough.</summary>
     public static string? Of(Command command) => command.Name switch
     {
+        "init" => "The command writes the configuration with new passwords, starts the service, and prints the join command. "
+            + "It asks only if there is a choice, and can be repeated after an interruption.",
+        "join" => "The command first checks the PostgreSQL version, extensions, locales and all ports in both directions. "
+            + "It can be repeated after an interruption. --replace needs no token if the node still has its configuration file.",
+        "token" => "A token gives its holder all passwords of the cluster. Keep it secret until it has expired or is used up.",
+        "doctor" => "The exit status is 1 if a check fails. Warnings do not change the exit status.",
         "run" => "SIGHUP reloads the configuration. SIGTERM stops PostgreSQL and releases the lease.",
         "witness" => "With a witness, a cluster of two PostgreSQL nodes survives the loss of one node.",
         "migrate" => "--check reports how each setting is migrated, and exits with 1 if a setting must be corrected. "

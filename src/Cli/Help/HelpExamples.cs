@@ -8,6 +8,14 @@ internal static class HelpExamples
     /// <summary>All examples, without the program's name.</summary>
     public static IReadOnlyList<string> All { get; } =
     [
+        "init main",
+        "init main --adopt --address 10.0.0.1",
+        "join TOKEN",
+        "join --witness TOKEN",
+        "join --replace TOKEN",
+        "token --ttl 15m --uses 1",
+        "doctor",
+        "doctor --bundle",
         "run /etc/patroni-raft/main.yml",
         "run cluster.yml --name node1",
         "witness /etc/patroni-raft/main.yml",

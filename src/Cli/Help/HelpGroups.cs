@@ -8,8 +8,8 @@ internal static class HelpGroups
     /// <summary>Each group's title and command names, in display order. A test checks that no command is missing.</summary>
     public static IReadOnlyList<(string Title, string[] Commands)> All { get; } =
     [
-        ("Run and set up a node", ["run", "witness", "migrate", "completion"]),
-        ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "check", "version"]),
+        ("Run and set up a node", ["init", "join", "token", "run", "witness", "migrate", "completion"]),
+        ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "check", "doctor", "version"]),
         ("Connect to PostgreSQL", ["dsn", "query"]),
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),

@@ -50,11 +50,12 @@ public static class NodeHost
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
         var cluster = new ReplicatedCluster();
+        await using var waiting = new WaitingApi(node, ApiSettings.Of(node, Descriptors), loggers);
         options = options with
         {
             NonVoters = cluster,
             Metadata = ImmutableDictionary<string, string>.Empty.Add("name", node.Name.Value).Add("api_url", node.RestApi.Url),
-            Forming = others => manager.Awaits(others, "waiting for the other initial voters of the Raft group"),
+            Forming = wait => Announce(wait, "waiting for the other initial voters of the Raft group", manager, waiting),
             Transports = node.Raft.Transport == HttpTransport.Instance.Name
                 ? [HttpTransport.Instance, RaftTransport.Tcp]
                 : [RaftTransport.Tcp, HttpTransport.Instance],
@@ -62,10 +63,11 @@ public static class NodeHost
         try
         {
             var stray = new StrayWatch(node, GuardCommand.ThisProgram(), loggers);
-            RaftNode raft = await stray.WhileAsync(() => TakePartAsync(configuration, options, cluster, loggers, manager, signals.Stop));
+            RaftNode raft = await stray.WhileAsync(() => TakePartAsync(configuration, options, cluster, loggers, manager, waiting, signals.Stop));
             bool isStuck = false;
             try
             {
+                await waiting.HandOverAsync();
                 await using var hook = new EventHook(configuration, cluster, loggers.CreateLogger<EventHook>());
                 int? code = node.IsWitness
                     ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager)
@@ -101,7 +103,7 @@ public static class NodeHost
     /// </summary>
     private static async Task<RaftNode> TakePartAsync(
         ConfigurationStore configuration, RaftOptions options, ReplicatedCluster cluster, ILoggerFactory loggers, ServiceManager manager,
-        CancellationToken cancellation)
+        WaitingApi waiting, CancellationToken cancellation)
     {
         RaftNode raft = await RaftNode.OpenAsync(options, cluster, loggers, cancellation);
         try
@@ -112,7 +114,7 @@ public static class NodeHost
             if (joiner.IsNeeded)
             {
                 Task<string?> joining = joiner.RunAsync(cancellation);
-                manager.Awaits(joining, "waiting to be added to the Raft group");
+                Announce(new(joining, () => joiner.Reason, raft.SharedPort), "waiting to be added to the Raft group", manager, waiting);
                 if (await joining is { } refusal) throw new CliException(refusal);
             }
             return raft;
@@ -122,6 +124,12 @@ public static class NodeHost
             await EndAsync(raft);
             throw;
         }
+    }
+
+    private static void Announce(GroupWait wait, string status, ServiceManager manager, WaitingApi waiting)
+    {
+        manager.Awaits(wait.Done, status);
+        waiting.Begin(wait);
     }
 
     /// <summary>The log's thread may hang on its disk, and the process must end all the same, or it keeps its group waiting.</summary>

@@ -18,6 +18,9 @@ internal sealed partial class Formation(
     private static readonly TimeSpan ReportEvery = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan WarnAfter = TimeSpan.FromMinutes(10);
 
+    /// <summary>The members that the formation is waiting for, in a sentence.</summary>
+    public string Reason { get; private set; } = "waiting for the other initial members of the Raft group";
+
     /// <summary>Waits for all, then tells the incarnations that formed the group.</summary>
     /// <exception cref="RaftStartException">A group exists and this node was not part of its formation, or members are configured differently.</exception>
     public async Task<ImmutableArray<Guid>> WaitAsync(CancellationToken cancellation)
@@ -52,6 +55,7 @@ internal sealed partial class Formation(
                 return [.. answers.Select(answer => answer.Facts!.Incarnation).Append(incarnation)];
             }
 
+            Reason = $"waiting for {string.Join(", ", missing)}; a new Raft group forms when all {initial.Length} agents are running";
             if (lastReport is null || Environment.TickCount64 - lastReport > ReportEvery.TotalMilliseconds)
             {
                 lastReport = Environment.TickCount64;

@@ -352,7 +352,7 @@ public sealed partial class RaftNode : IAsyncDisposable
                 RaftOptionsValidator.RequireSelfAmongInitial(options);
                 var formation = new Formation(SelfEndPoint, options.InitialMembers, meta.Incarnation, Wanted, options.Security, client, logger);
                 var forming = formation.WaitAsync(cancellation);
-                options.Forming?.Invoke(forming);
+                options.Forming?.Invoke(new(forming, () => formation.Reason, SharedPort));
                 ImmutableArray<Guid> formed = await forming;
                 meta.Update(known => known with { Formation = formed });
                 configuration = new GroupConfiguration(options.InitialMembers);

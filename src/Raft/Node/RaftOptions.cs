@@ -13,8 +13,8 @@ public sealed record RaftOptions
     /// <summary>The REST API listens there too (<see cref="RaftNode.SharedPort"/>); needs a transport that begins with HTTP, and security.</summary>
     public bool SharesApiPort { get; init; }
 
-    /// <summary>Called when a new group begins here, with what ends as soon as all its first members have answered.</summary>
-    public Action<Task>? Forming { get; init; }
+    /// <summary>Called when a new group begins here, with the wait for its initial members.</summary>
+    public Action<GroupWait>? Forming { get; init; }
 
     /// <summary>The address under which the others reach this node (<see cref="RaftAddress.Parse"/>); its identity in the group.</summary>
     public required EndPoint SelfEndPoint { get; init; }

@@ -1,0 +1,68 @@
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Setup;
+using static Patroni.Raft.Agent.Setup.Finding;
+
+namespace Patroni.Raft.Agent.Setup;
+
+/// <summary>The items of the production checklist that an agent checks on its own machine.</summary>
+public static class NodeChecklist
+{
+    private const int LowestFreePercent = 10;
+    private const UnixFileMode ForOthers = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
+
+    /// <summary>Checks the agent's machine and configuration. Reads the disks, so it can block.</summary>
+    public static IEnumerable<Finding> OfMachine(NodeConfiguration node)
+    {
+        bool isSupervised = new[] { "INVOCATION_ID", "NOTIFY_SOCKET", "KUBERNETES_SERVICE_HOST", "SUPERVISOR_ENABLED" }
+            .Any(static name => Environment.GetEnvironmentVariable(name) is not null);
+        yield return Of("service", "a service manager runs the agent", Warning,
+            isSupervised ? null : "systemd did not start the agent; make sure that something restarts it after a crash and after a reboot");
+        yield return Of("api-tls", "the REST API uses HTTPS", Warning,
+            node.RestApi.IsHttps ? null : "the REST API uses plain HTTP, so its password can be read on the network; see docs/security.md");
+        if (File.Exists(node.Source))
+        {
+            yield return Of("file-mode", "other users cannot read the configuration file", Warning,
+                (File.GetUnixFileMode(node.Source) & ForOthers) == 0 ? null : $"other users can read or change {node.Source}; set its mode to 0600");
+        }
+        foreach (string directory in new[] { node.Raft.DataDirectory, node.Postgresql?.DataDirectory }.OfType<string>().Where(Directory.Exists))
+            yield return OfStorage(directory);
+    }
+
+    /// <summary>Checks the settings of a running PostgreSQL.</summary>
+    public static IEnumerable<Finding> OfServer(ServerInventory server)
+    {
+        bool IsOn(string name) => server.Settings[name] != "off";
+
+        yield return Of("durability", "fsync and full_page_writes are on", Failed,
+            IsOn("fsync") && IsOn("full_page_writes") ? null : "fsync or full_page_writes is off, so a crash can corrupt the data; turn both on");
+        yield return Of("checksums", "data checksums are on", Warning, IsOn("data_checksums") ? null
+            : IsOn("wal_log_hints") ? "data checksums are off, so corruption can go unnoticed; see pg_checksums"
+            : "data checksums and wal_log_hints are off, so pg_rewind cannot work; turn wal_log_hints on and restart");
+        yield return Of("backups", "WAL archiving is on", Warning,
+            IsOn("archive_mode") ? null : "WAL archiving is off, and replicas are no backup; see docs/backup.md");
+        yield return Of("postgres-tls", "PostgreSQL offers TLS", Warning,
+            IsOn("ssl") ? null : "PostgreSQL has ssl = off, so queries and replication are not encrypted");
+        yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
+            server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"
+            : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"
+            : null);
+    }
+
+    private static Finding OfStorage(string directory)
+    {
+        try
+        {
+            var drive = new DriveInfo(directory);
+            long percent = 100 * drive.AvailableFreeSpace / Math.Max(drive.TotalSize, 1);
+            return Of("storage", "the disks are persistent and have free space", Warning,
+                drive.DriveFormat is "tmpfs" or "ramfs" or "overlay" or "overlayfs" ? $"{directory} is on {drive.DriveFormat}; use a persistent file system"
+                : percent < LowestFreePercent ? $"the file system of {directory} has only {percent} % free space"
+                : null);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return new("storage", Failed, $"{directory} cannot be examined: {ErrorText.Of(error)}");
+        }
+    }
+}

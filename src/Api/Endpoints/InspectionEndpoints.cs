@@ -1,0 +1,70 @@
+using System.Runtime.InteropServices;
+using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Api.Http;
+using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Api.Endpoints;
+
+/// <summary><c>POST /raft/inspection</c>: the checks of <c>join</c> and <c>doctor</c> that must run on a member.</summary>
+internal static class InspectionEndpoints
+{
+    private const int MostProbes = 300;
+    private static readonly TimeSpan CheckLimit = TimeSpan.FromSeconds(20);
+
+    public static async Task Post(HttpContext context, ApiContext api)
+    {
+        RequestRecord.Omit(context);
+        if (await RequestFields.ReadTypedAsync<InspectionRequest>(context) is { } request)
+            await Reply.Json(context, await InspectAsync(api, request, context.RequestAborted));
+    }
+
+    public static async Task<InspectionResponse> InspectAsync(ApiContext api, InspectionRequest request, CancellationToken cancellation)
+    {
+        long now = api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+        NodeSnapshot snapshot = api.View.Snapshot;
+        ClusterState state = snapshot.State;
+        Task<IReadOnlyDictionary<string, string>> probes = ReachProbe.FailuresAsync((request.Probes ?? []).OfType<string>().Take(MostProbes), cancellation);
+        (ServerInventory? server, Finding[] findings) = request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, cancellation) : (null, []);
+        return new(
+            snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
+            [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, findings,
+            state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server);
+    }
+
+    private static NodeAddresses AddressesOf(Peer peer, ClusterState state) => new(
+        peer.Name.Value, peer.RaftAddress, peer.ApiUrl, peer.Kind == PeerKind.Witness, !peer.IsNonVoter,
+        state.Members.GetValueOrDefault(peer.Name) is { Report: { State: PostgresState.Running, Host.Length: > 0 } report }
+            ? new HostPort(report.Host, report.Port).ToString()
+            : null);
+
+    private static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, CancellationToken cancellation)
+    {
+        try
+        {
+            return await Task.Run(() => CheckAsync(node, cancellation), cancellation).WaitAsync(CheckLimit, cancellation);
+        }
+        catch (TimeoutException)
+        {
+            return (null, [new("machine", Finding.Failed, $"the checks did not finish within {CheckLimit.TotalSeconds} s; a disk or PostgreSQL may hang")]);
+        }
+    }
+
+    private static async Task<(ServerInventory?, Finding[])> CheckAsync(ILocalNode node, CancellationToken cancellation)
+    {
+        List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration)];
+        if (node.Postgres is not { } settings) return (null, [.. findings]);
+        (ServerInventory? server, string? problem) = await ServerInventory.ReadAsync(settings, cancellation);
+        if (server is null) return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {problem}")]);
+        string programs = Path.GetDirectoryName(settings.Binary("postgres")) ?? "";
+        findings.AddRange(await Installation.ReadAsync(programs, cancellation) is { } installed
+            ? InstallationChecks.Run(installed, server)
+            : [new("postgres-version", Finding.Warning, $"not checked, because postgres cannot be run in {programs}")]);
+        return (server, [.. findings, .. NodeChecklist.OfServer(server)]);
+    }
+}

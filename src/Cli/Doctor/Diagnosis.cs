@@ -1,0 +1,63 @@
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Setup;
+using Patroni.Raft.StateMachine.Configuration;
+using static Patroni.Raft.Agent.Setup.Finding;
+
+namespace Patroni.Raft.Cli.Doctor;
+
+/// <summary>The results of <c>doctor</c>.</summary>
+/// <param name="Findings">Every check.</param>
+/// <param name="Members">The nodes of the cluster; empty if none answered.</param>
+internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<NodeAddresses> Members)
+{
+    /// <summary>Runs the checks. A cluster that does not answer is a result, so that a bundle can still be written.</summary>
+    public static async Task<Diagnosis> TakeAsync(SignedClient client, CancellationToken cancellation)
+    {
+        try
+        {
+            ClusterView view = await client.Cluster.ReadAsync(cancellation);
+            StateResponse state = (await client.Api.GetAsync("/state", cancellation)).Require<StateResponse>();
+            NodeAddresses[] members =
+            [
+                .. GroupSurvey.MembersIn(state).Select(node => new NodeAddresses(node.Name, node.Address, $"{node.Api}", !node.HasData, !node.IsNonVoter,
+                    view.Members.FirstOrDefault(member => member.Name == node.Name) is { State: "running" or "streaming", Host: { } host, Port: { } port }
+                        ? new Agent.Configuration.HostPort(host, port).ToString()
+                        : null)),
+            ];
+            DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(state.Config ?? SettingMap.Empty));
+            return new([.. ClusterChecklist.Run(view, members, settings), .. await InspectAsync(new(client.Api), members, cancellation)], members);
+        }
+        catch (CliException error)
+        {
+            return new([new("cluster", Failed, error.Message.ReplaceLineEndings(" "))], []);
+        }
+    }
+
+    private static async Task<List<Finding>> InspectAsync(Inspector inspector, NodeAddresses[] members, CancellationToken cancellation)
+    {
+        Inspected[] answers = await Task.WhenAll(members.Select(member => inspector.InspectAsync(MemberChecks.Api(member),
+            new([.. MemberChecks.TargetsOf(member, members).Select(static port => port.Address)], Full: true), cancellation)));
+        // A node that is down gets one line, and not one for each port and each other node.
+        NodeAddresses[] alive = [.. members.Where((member, index) => answers[index].Status != 0
+            || answers.Any(other => other.Report?.Unreachable.ContainsKey(member.RaftAddress) == false))];
+        List<Finding> findings = [];
+        foreach ((NodeAddresses member, Inspected answer) in members.Zip(answers))
+        {
+            findings.Add(Of("agent", "the agent responds", Failed, answer.Report is null ? answer.Failure : null) with { Node = member.Name });
+            if (answer.Report is not { } report) continue;
+            findings.AddRange(MemberChecks.OfProbes(member.Name, MemberChecks.TargetsOf(member, alive), report.Unreachable));
+            findings.AddRange(report.Findings.Select(finding => finding with { Node = member.Name }));
+        }
+        Inspected[] reported = [.. answers.Where(static answer => answer.Report is not null)];
+        if (reported.Length == 0) return findings;
+        findings.AddRange(MemberChecks.OfDifferences(reported));
+        findings.Add(MemberChecks.Same("postgres-version", "version of PostgreSQL",
+            from answer in reported
+            let version = answer.Report!.Server?.Version
+            where version is not null
+            select (answer.Report!.Name, $"{version / 10_000}.{version % 10_000}")));
+        return findings;
+    }
+}

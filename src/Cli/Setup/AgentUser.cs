@@ -1,0 +1,57 @@
+using Patroni.Raft.Linux;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary>The user of the agent: postgres if the command runs as root, and otherwise the caller.</summary>
+internal sealed class AgentUser
+{
+    private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    private readonly Account? account;
+
+    /// <exception cref="CliException">The command runs as root, and the user postgres does not exist.</exception>
+    public AgentUser() => account = !Environment.IsPrivilegedProcess ? null : Account.Find("postgres")
+        ?? throw new CliException("The user postgres does not exist. Install PostgreSQL or the patroni-raft package first.");
+
+    public bool IsRoot => account is not null;
+
+    public string Name => account?.Name ?? Environment.UserName;
+
+    /// <summary>The home directory of postgres, or null for an ordinary caller.</summary>
+    public string? Home => account?.Home;
+
+    /// <summary>The variables that differ from the caller's.</summary>
+    public IReadOnlyDictionary<string, string> Variables => account is null
+        ? []
+        : new Dictionary<string, string> { ["HOME"] = account.Home, ["USER"] = account.Name, ["LOGNAME"] = account.Name };
+
+    /// <summary>Runs work with the agent's rights, so that it sees and creates files as the agent does.</summary>
+    public Task<T> RunAsync<T>(Func<Task<T>> work) => account is null ? work() : account.RunAsync(work);
+
+    /// <inheritdoc cref="RunAsync{T}"/>
+    public Task DoAsync(Func<Task> work) => RunAsync(async () =>
+    {
+        await work();
+        return true;
+    });
+
+    public void Become() => account?.Become();
+
+    public void Own(string path) => account?.Own(path);
+
+    /// <summary>Creates a directory and its missing parents for the agent. An existing directory is taken only if it is empty.</summary>
+    public void CreateDirectory(string path)
+    {
+        if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path).Any()) return;
+        CreateMissing(path);
+        Own(path);
+    }
+
+    /// <summary>Creates the missing directories of a path, and leaves existing ones as they are.</summary>
+    public void CreateMissing(string path)
+    {
+        if (Directory.Exists(path)) return;
+        CreateMissing(Path.GetDirectoryName(path)!);
+        Directory.CreateDirectory(path, Private);
+        Own(path);
+    }
+}

@@ -1,0 +1,143 @@
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Raft;
+using Patroni.Raft.Raft.Security;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary>The arguments that only <c>join</c> has.</summary>
+/// <param name="Token">The token as typed.</param>
+/// <param name="IsWitness">--witness.</param>
+/// <param name="Replaces">--replace.</param>
+/// <param name="Ignored">--ignore.</param>
+/// <param name="Members">-d: REST APIs to ask instead of the one in the token.</param>
+internal sealed record JoinArguments(string? Token, bool IsWitness, bool Replaces, string[] Ignored, IReadOnlyList<Uri> Members);
+
+/// <summary><c>join</c>: checks this machine, trades the token for the cluster's settings, and starts the agent.</summary>
+internal sealed class ClusterJoin(Machine machine, JoinArguments request)
+{
+    private static readonly TimeSpan TokenFileLimit = TimeSpan.FromMinutes(5);
+    private readonly Terminal terminal = machine.Terminal;
+
+    /// <exception cref="CliException">The node cannot join. The command can be repeated.</exception>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        JoinToken? token = await ReadTokenAsync(cancellation);
+        string file = token is not null ? machine.FileOf(token.Scope) : FileWithoutToken();
+        var service = new AgentService(file, machine.User, terminal);
+        if (machine.Choices.Start == StartMode.Service) await service.RequireUnitAsync(cancellation);
+        bool isNew = !Path.Exists(file), isReplaced = false;
+        if (isNew) await PrepareAsync(file, token!, cancellation);
+        NodeConfiguration node = machine.Load(file, token?.Scope);
+        Uri[] members = [.. request.Members, .. token is null ? [] : (Uri[])[token.Api]];
+        var replacement = new NodeReplacement(machine, node, members);
+        if (!isNew)
+        {
+            RequireSameNode(file, node, token);
+            isReplaced = request.Replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
+            if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.");
+        }
+        if (machine.Choices.Start != StartMode.Service)
+        {
+            if (isReplaced && !replacement.JoinsByItself)
+                terminal.Output.WriteLine($"When the agent is running, run 'patroni-raft raft add {node.Raft.SelfAddress}' on a member.");
+            if (machine.Choices.Start == StartMode.Foreground) service.BecomeAgent();
+            terminal.Output.WriteLine($"Start the agent with '{service.StartCommand}'.");
+            return;
+        }
+        await service.StartAsync(node, cancellation);
+        if (isReplaced && !replacement.JoinsByItself) await replacement.AddAsync(cancellation);
+        StatusResponse status = await service.WaitUntilReadyAsync(node, mustStream: (isNew || isReplaced) && !node.Tags.NoStream, cancellation);
+        terminal.Output.WriteLine($"{node.Name} is running as {(node.IsWitness ? "witness" : status.Role)} of the cluster {node.Scope}.");
+        using SignedClient client = SignedClient.Of(node);
+        foreach (string warning in (await client.Cluster.ReadAsync(cancellation)).Warnings) terminal.Error.WriteLine("Warning: " + warning);
+    }
+
+    private async Task PrepareAsync(string file, JoinToken token, CancellationToken cancellation)
+    {
+        using var draft = new Draft(file, machine.User);
+        // The draft of an interrupted init holds secrets in JSON, and is no claim.
+        string claim = draft.Text.Length > 0 && draft.Text.All(char.IsAsciiHexDigit) ? draft.Text : JoinToken.NewSecret();
+        // The token authenticates the cluster, so a new machine needs no CA for a REST API with TLS.
+        var anonymous = new CtlSettings { Authentication = null, Insecure = true, CaCert = null, CertFile = null, KeyFile = null, KeyFilePassword = null };
+        using var api = new ApiClient([], anonymous, insecure: true, "");
+        var inspector = new Inspector(api, token, claim);
+        JoinTarget cluster = await JoinTarget.ReadAsync(inspector, [.. request.Members, token.Api], terminal, cancellation);
+
+        string address = machine.Choices.Address ?? await AddressChoice.TowardsAsync(cluster.Api, cancellation);
+        await AddressChoice.RequireLocalAsync(address, cancellation);
+        (NodeAddresses Member, ServerInventory Needs)? source = request.IsWitness ? null : await cluster.SourceAsync(machine.Name, cancellation);
+        Installation? postgres = source is var (_, needs) ? await machine.FindPostgresAsync(needs.Version / 10_000, cancellation) : null;
+        NodeAddresses model = source?.Member ?? cluster.Sponsor;
+        NodePlan plan = await machine.PlanAsync(token.Scope, address, postgres,
+            PortOf(model.PostgresAddress) ?? NodePlan.DefaultPort, MemberChecks.Api(model).Port, PortOf(model.RaftAddress) ?? NodePlan.DefaultRaftPort);
+        NodeAddresses? replaced = cluster.Predecessor(plan.Addresses, request.Replaces);
+        NodeAddresses[] members = [.. cluster.Members.Where(member => member != replaced)];
+        RequireOwnDirectories(plan, cluster);
+        ExistingServer? inTheWay = plan.Postgres is { Port: var port } ? machine.AllowStop(await machine.FindExistingAsync(port, cancellation), port, "") : null;
+        await new JoinChecks(inspector, plan.Addresses, members)
+            .RequireAsync(postgres is null ? null : (postgres, source!.Value.Needs), inTheWay is not null, request.Ignored, terminal, cancellation);
+
+        draft.Save(claim);
+        SettingMap shared = await inspector.RedeemAsync(MemberChecks.Api(model), plan.Name, request.IsWitness, cancellation);
+        string text = NodeFile.Render(plan, members.Select(static member => MemberChecks.Api(member).GetLeftPart(UriPartial.Authority)), shared);
+        NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
+        if (request.Replaces) await new NodeReplacement(machine, node, [.. members.Select(MemberChecks.Api)]).ClearAsync(replaced, cancellation);
+        await machine.PrepareAsync(node, inTheWay, cancellation);
+        draft.Commit(text);
+        terminal.Output.WriteLine($"Wrote {file}, which contains the passwords.");
+    }
+
+    /// <summary>Existing data is used only if the operator has named it, and if it belongs to this cluster.</summary>
+    private void RequireOwnDirectories(NodePlan plan, JoinTarget cluster)
+    {
+        if (!request.Replaces && !Machine.IsEmpty(plan.RaftDirectory))
+            throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Use --replace to set it aside, or choose another --raft-dir.");
+        if (plan.Postgres is not { DataDirectory: var data }) return;
+        cluster.RequireUsable(data);
+        if (!Machine.IsEmpty(data) && !request.Replaces && machine.Choices.DataDirectory is null)
+            throw new CliException($"{data} contains a copy of this cluster's data. To continue from that copy, name it with --data-dir. The agent may rewind it.");
+    }
+
+    private void RequireSameNode(string file, NodeConfiguration node, JoinToken? token)
+    {
+        if (request.IsWitness && !node.IsWitness) throw new CliException($"{file} exists and describes a node with PostgreSQL, not a witness. The file is not changed.");
+        // After a change of raft.password, an old token still names a member from raft.join.
+        if (token is null || node.Raft.Join.Contains(token.Api) || (node.Raft.Password is { } password
+            && JoinChannel.GroupKeys(RaftSecurity.Password(password, node.Scope, node.Raft.SecondPassword)).Select(JoinChannel.Fingerprint).Contains(token.Fingerprint)))
+        {
+            return;
+        }
+        throw new CliException($"{file} belongs to another cluster with the name {node.Scope}, perhaps from an 'init' on this machine. Nothing was changed. "
+            + $"To give that cluster up, stop its agent, and move away the file, {node.Raft.DataDirectory} and {node.Postgresql?.DataDirectory ?? "its data"}.");
+    }
+
+    private async Task<JoinToken?> ReadTokenAsync(CancellationToken cancellation)
+    {
+        string? text = request.Token == "-" ? await terminal.Input.ReadToEndAsync(cancellation) : request.Token;
+        if (machine.Choices.TokenFile is { } path && !Path.Exists(machine.Choices.File))
+        {
+            for (var patience = new Patience(TokenFileLimit, terminal); DurableFile.LengthOf(path) == 0;)
+                await patience.PauseAsync($"the token file {path} does not exist yet", "Check the first node.", cancellation);
+            text = await File.ReadAllTextAsync(path, cancellation);
+        }
+        return text is null ? null : JoinToken.Parse(text)
+            ?? throw new CliException("The token is incomplete or mistyped. Copy it again, or run 'patroni-raft token' on a member.", 2);
+    }
+
+    /// <summary>A node that still has its configuration file knows the cluster's secrets, and needs no token.</summary>
+    private string FileWithoutToken()
+    {
+        IReadOnlyList<string> files = machine.Choices.File is { } given ? [given] : new LocalNodes(AgentService.ConfigurationDirectory, "/proc").Files();
+        return (request.Replaces || machine.Choices.TokenFile is not null) && files is [var only] && Path.Exists(only)
+            ? only
+            : throw new CliException("Missing argument 'TOKEN'. Run 'patroni-raft token' on a member."
+                + (request.Replaces && files.Count > 1 ? " Or name this node's configuration with --file." : ""), 2);
+    }
+
+    private static int? PortOf(string? address) => Endpoint.TryParse(address, out _, out int? port) ? port : null;
+}

@@ -1,0 +1,143 @@
+using System.Globalization;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Raft.Node;
+using Patroni.Raft.StateMachine.Configuration;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary>
+/// <c>join --replace</c>: removes a node's lost self from the Raft group, so that it can join with an empty log. A voter
+/// must never return with less than it has acknowledged.
+/// </summary>
+/// <param name="machine">This machine.</param>
+/// <param name="node">The configuration of the node.</param>
+/// <param name="named">REST APIs of members, in addition to those in the configuration.</param>
+internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, IReadOnlyList<Uri> named)
+{
+    // A voter hears from the Raft leader several times a second, and a non-voter every second.
+    private const long SilenceMs = 3000;
+    private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(10), ChangeLimit = TimeSpan.FromSeconds(90), RequestLimit = TimeSpan.FromSeconds(80);
+    private readonly Terminal terminal = machine.Terminal;
+    private readonly List<Uri> members =
+    [
+        .. named.Concat(node.Raft.Join)
+            .Concat(node.Raft.Partners.Select(partner => new UriBuilder(node.RestApi.Url) { Host = partner.Host }.Uri))
+            .Where(url => url != new Uri(node.RestApi.Url)).Distinct(),
+    ];
+
+    /// <summary>Whether the agent asks a present member to add it. Otherwise <see cref="AddAsync"/> must.</summary>
+    public bool JoinsByItself { get; private set; }
+
+    /// <summary>Prepares a node that still has its configuration file. Returns false if it is a working member.</summary>
+    /// <exception cref="CliException">The node cannot be replaced now.</exception>
+    public async Task<bool> PrepareAsync(AgentService service, string[] ignored, CancellationToken cancellation)
+    {
+        using SignedClient client = SignedClient.Of(node, members);
+        StatusResponse? own = await client.Api.TryReadAsync<StatusResponse>(new(node.RestApi.Url), "/patroni", cancellation);
+        if (own?.Raft is { Leader.Value: not null, Removed: not true }) return false;
+        if (own is { State: "running", Role: "primary" })
+            throw new CliException($"{node.Name} is running as primary, and is not replaced. Run 'patroni-raft raft status'.");
+        if (members.Count == 0)
+            throw new CliException("The configuration names no other member. Add a TOKEN from 'patroni-raft token' on a member, or -d http://HOST:PORT.", 2);
+
+        var inspector = new Inspector(client.Api);
+        JoinTarget cluster = await JoinTarget.ReadAsync(inspector, members, terminal, cancellation);
+        var self = new NodeAddresses(
+            node.Name.Value, $"{node.Raft.SelfAddress}", node.RestApi.Url, node.IsWitness, node.Raft.IsVoter, node.Postgresql?.ConnectAddress.ToString());
+        NodeAddresses? lost = cluster.Predecessor(self, replaces: true);
+        NodeAddresses[] others = [.. cluster.Members.Where(member => member != lost)];
+        members.AddRange(others.Select(MemberChecks.Api).Except(members).ToList());
+        JoinsByItself = node.Raft.AsksToJoin && others.Any(member => node.Raft.Join.Contains(MemberChecks.Api(member)));
+        // Without a quorum the removal would fail, and this node's log may be needed to regain one.
+        await ReadGroupAsync(client.Api, new(SilenceLimit, terminal), cancellation);
+        (Installation, ServerInventory)? installed = null;
+        if (node.Postgresql is { } local)
+        {
+            cluster.RequireUsable(local.DataDirectory);
+            string programs = Path.GetDirectoryName(AgentSettings.ForPostgres(node, DynamicConfiguration.Default).Binary("postgres")) ?? "";
+            installed = (await Installation.ReadAsync(programs, cancellation)
+                ?? throw new CliException($"postgres cannot be run in {programs}. Install PostgreSQL, or correct postgresql.bin_dir."),
+                (await cluster.SourceAsync(self.Name, cancellation)).Needs);
+        }
+
+        await service.StopAsync(cancellation);
+        await new JoinChecks(inspector, self, others).RequireAsync(installed, isPostgresPortHeld: !Machine.IsEmpty(node.Postgresql?.DataDirectory ?? ""),
+            ignored, terminal, cancellation);
+        await ClearAsync(lost, cancellation);
+        await machine.PrepareAsync(node, null, cancellation);
+        // With raft.partner_addrs, an empty directory would try to form a new group.
+        await machine.CreateRaftLogAsync(node, formsGroup: false);
+        return true;
+    }
+
+    /// <summary>Removes the lost member, if there is one, and then sets the old Raft directory aside.</summary>
+    /// <exception cref="CliException">The member is alive, or the cluster refuses.</exception>
+    public async Task ClearAsync(NodeAddresses? lost, CancellationToken cancellation)
+    {
+        string directory = node.Raft.DataDirectory;
+        if (RaftDirectory.IsInUse(directory)) throw new CliException($"An agent is using {directory}. Stop it, and repeat the command.");
+        if (lost is not null)
+        {
+            using SignedClient client = SignedClient.Of(node, members);
+            for (var patience = new Patience(SilenceLimit, terminal); await IsHeardAsync(client.Api, lost, cancellation);)
+                await patience.PauseAsync($"{lost.Name} at {lost.RaftAddress} is alive", "A running member is not replaced. Stop its agent first.", cancellation);
+            await ChangeAsync(HttpMethod.Delete, "/raft/members/" + Uri.EscapeDataString(lost.RaftAddress), null, cancellation);
+            terminal.Output.WriteLine($"Removed the lost {lost.Name} from the Raft group.");
+        }
+        if (Machine.IsEmpty(directory)) return;
+        // A subdirectory, because the Raft directory may be a mount point.
+        string aside = Path.Combine(directory, "replaced-" + DateTime.UtcNow.ToString("yyyyMMdd-HHmmss.fff", CultureInfo.InvariantCulture));
+        await machine.User.DoAsync(() => Task.Run(() => SetAside(directory, aside), cancellation));
+    }
+
+    /// <summary>Has the Raft leader add the running agent.</summary>
+    public Task AddAsync(CancellationToken cancellation) =>
+        ChangeAsync(HttpMethod.Post, "/raft/members", ApiJson.ToTree(new AddVoterRequest($"{node.Raft.SelfAddress}")), cancellation);
+
+    private void SetAside(string directory, string aside)
+    {
+        string[] files = Directory.GetFiles(directory);
+        if (files.Length == 0) return;
+        Directory.CreateDirectory(aside);
+        foreach (string file in files) File.Move(file, Path.Combine(aside, Path.GetFileName(file)));
+        DurableFile.FsyncDirectory(directory);
+        terminal.Output.WriteLine($"Moved the old Raft files to {aside}.");
+    }
+
+    private async Task<bool> IsHeardAsync(ApiClient api, NodeAddresses lost, CancellationToken cancellation)
+    {
+        (_, RaftMembersResponse group) = await ReadGroupAsync(api, new(SilenceLimit, terminal), cancellation);
+        return group.Members.Concat(group.NonVoters ?? []).Any(member => member.Address == lost.RaftAddress && member.LastSeenMs < SilenceMs);
+    }
+
+    /// <summary>The Raft leader and its list of members. Only the leader has contact with every member.</summary>
+    private async Task<(Uri Leader, RaftMembersResponse Group)> ReadGroupAsync(ApiClient api, Patience patience, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            RaftMembersResponse?[] groups = await Task.WhenAll(members.Select(member => api.TryReadAsync<RaftMembersResponse>(member, "/raft/members", cancellation)));
+            Uri? leader = ClusterView.BaseAddress(groups.SelectMany(static group => group?.Members ?? []).FirstOrDefault(static member => member.Role == "leader")?.ApiUrl);
+            if (await api.TryReadAsync<RaftMembersResponse>(leader, "/raft/members", cancellation) is { } own) return (leader!, own);
+            await patience.PauseAsync("the other members have no Raft leader",
+                "A node can be replaced only while a majority of the voters is running. See 'Recover from a lost quorum' in docs/membership.md.", cancellation);
+        }
+    }
+
+    /// <summary>Repeats a membership change, which is refused for example until the lost node's lease has expired.</summary>
+    private async Task ChangeAsync(HttpMethod method, string path, SettingValue? body, CancellationToken cancellation)
+    {
+        using SignedClient client = SignedClient.Of(node, members);
+        client.Api.ChangeReason = "join --replace";
+        for (var patience = new Patience(ChangeLimit, terminal); ; await Task.Delay(TimeSpan.FromMilliseconds(400), cancellation))
+        {
+            (Uri leader, _) = await ReadGroupAsync(client.Api, patience, cancellation);
+            (ApiAnswer? answer, string failure) = await client.Api.TrySendAsync(leader, method, path, body, RequestLimit, cancellation);
+            if (answer is { IsSuccess: true }) return;
+            await patience.PauseAsync(answer?.Body ?? failure, "Correct the cause, and repeat the command.", cancellation);
+        }
+    }
+}

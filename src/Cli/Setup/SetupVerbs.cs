@@ -1,0 +1,86 @@
+using System.CommandLine;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Parsing;
+using Patroni.Raft.Cli.Verbs;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary><c>init</c>, <c>join</c> and <c>token</c>.</summary>
+internal static class SetupVerbs
+{
+    public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
+    {
+        root.Subcommands.Add(Init(client, terminal));
+        root.Subcommands.Add(Join(client, terminal));
+        root.Subcommands.Add(Token(client, terminal));
+    }
+
+    private static Command Init(ClientOptionSet client, Terminal terminal)
+    {
+        Argument<string> scope = ClusterVerb.RequiredClusterName();
+        var options = new SetupOptions("Write the join token to this file instead of printing it");
+        var adopt = new Option<bool>("--adopt") { Description = "Take over the PostgreSQL primary that is running on this machine" };
+        Option<string?> dsn = SetupOptions.Text("--dsn", "DSN", "With --adopt: connection string for a superuser (default: the local socket)");
+        Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
+        var command = new Command("init", "Create a cluster with this machine as its first node") { scope, adopt, dsn, locale };
+        options.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            SetupChoices choices = options.Read(parsed, client);
+            if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn);
+            else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);
+            if (choices is { Start: StartMode.None, TokenFile: not null })
+                throw new CliException("--token-file cannot be used with --no-start, because only a running agent issues tokens.", 2);
+            var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale));
+            await new ClusterInit(new(choices, terminal), request).RunAsync(stop);
+            return 0;
+        });
+        return command;
+    }
+
+    private static Command Join(ClientOptionSet client, Terminal terminal)
+    {
+        var token = new Argument<string?>("TOKEN")
+        { Description = "The token from 'init' or 'token', or - to read it from standard input", Arity = ArgumentArity.ZeroOrOne };
+        var options = new SetupOptions("Read the token from this file, and wait up to five minutes for the file");
+        var witness = new Option<bool>("--witness") { Description = "Join as a witness: a voter without PostgreSQL" };
+        var replace = new Option<bool>("--replace") { Description = "Take the place of the member with this name or address, after it has lost its disk" };
+        var ignore = new Option<string[]>("--ignore")
+        { Description = "Join although this check fails. Can be repeated", DefaultValueFactory = _ => [] }.OneOf(JoinChecks.Ignorable);
+        var command = new Command("join", "Check this machine, and add it to a cluster") { token, witness, replace, ignore };
+        options.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            SetupChoices choices = options.Read(parsed, client);
+            if (parsed.GetValue(witness)) SetupOptions.Refuse(parsed, "with --witness", options.OfPostgres);
+            string? text = parsed.GetValue(token);
+            if (text is not null && choices.TokenFile is not null) throw new CliException("Use either TOKEN or --token-file.", 2);
+            var request = new JoinArguments(text, parsed.GetValue(witness), parsed.GetValue(replace), parsed.GetValue(ignore)!, client.Addresses(parsed));
+            await new ClusterJoin(new(choices, terminal), request).RunAsync(stop);
+            return 0;
+        });
+        return command;
+    }
+
+    private static Command Token(ClientOptionSet client, Terminal terminal)
+    {
+        Option<TimeSpan?> lifetime = Values.Age("--ttl", "Validity of the token, such as 15m or 2d (default: 1h, at most 7d)");
+        Option<int?> uses = Values.Integer("--uses", $"Number of nodes that may join with the token (default: {TokenIssuer.DefaultUses})");
+        Option<string?> file = SetupOptions.Text("--token-file", "FILE", "Write the token to this file instead of printing it");
+        var command = new Command("token", "Make a token with which further nodes join the cluster") { lifetime, uses, file };
+        command.SetAction(async (parsed, stop) =>
+        {
+            (TimeSpan time, int count) = (parsed.GetValue(lifetime) ?? TokenIssuer.DefaultLifetime, parsed.GetValue(uses) ?? TokenIssuer.DefaultUses);
+            if (time.TotalSeconds is < 1 or > IssuedToken.LongestSeconds) throw new CliException("--ttl must be between 1s and 7d.", 2);
+            if (count is < 1 or > IssuedToken.MostUses) throw new CliException($"--uses must be between 1 and {IssuedToken.MostUses}.", 2);
+            using SignedClient cluster = client.OpenSigned(parsed);
+            string? path = SetupOptions.FullPath(parsed.GetValue(file));
+            string token = await TokenIssuer.IssueAsync(cluster, time, count, isPatient: path is not null, terminal, stop);
+            if (path is null) terminal.Output.WriteLine(token);
+            else TokenIssuer.Write(path, token);
+            return 0;
+        });
+        return command;
+    }
+}
