@@ -13,7 +13,6 @@ internal static unsafe partial class Libc
     private const int PAll = 0, LockSh = 1, LockEx = 2, LockNb = 4, LockUn = 8, PrSetChildSubreaper = 36;
     private const int MclCurrent = 1, MclFuture = 2, MclOnFault = 4, RlimitMemlock = 8;
     private const int SchedRr = 2, SchedResetOnFork = 0x40000000, PrioProcess = 0;
-    private const long SysGettid = 186;
 
     [StructLayout(LayoutKind.Sequential)]
     private struct SocketAddress
@@ -199,8 +198,8 @@ internal static unsafe partial class Libc
         int priority = 1;
         if (SchedSetScheduler(0, SchedRr | SchedResetOnFork, &priority) == 0) return null;
         int realtime = LastError;
-        uint thread = (uint)Syscall(SysGettid, 0, 0, 0, 0);
-        return SetPriority(PrioProcess, thread, -20) == 0 ? null : Describe(realtime);
+        // On Linux, the process 0 is the calling thread.
+        return SetPriority(PrioProcess, 0, -20) == 0 ? null : Describe(realtime);
     }
 
     /// <summary>Ignores a signal; what is started gets the default again.</summary>

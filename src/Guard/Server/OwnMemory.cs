@@ -10,8 +10,9 @@ namespace Patroni.Raft.Guard.Server;
 /// </summary>
 internal static unsafe class OwnMemory
 {
-    private const int PageSize = 4096;
     private const ulong Present = 1UL << 63, FromFile = 1UL << 61;
+    // Kernels for arm64 use pages of 4, 16 or 64 KiB.
+    private static readonly ulong PageSize = (ulong)Environment.SystemPageSize;
 
     internal static void DropUnchangedPages()
     {
