@@ -1,10 +1,11 @@
 # shellcheck shell=bash
 # Sourced by scripts that download packages of another Debian suite without changing the machine's apt configuration.
 
-# configure_apt STATE MIRROR SUITE: gives apt private lists, sources and package records in the directory STATE.
+# configure_apt STATE MIRROR SUITE [OVERLAY]: gives apt private lists, sources and package records in the directory STATE.
+# OVERLAY is a partial suite such as experimental. apt takes PostgreSQL from it, and everything else from SUITE.
 # The machine's settings for proxies, certificates and passwords still apply.
 configure_apt() {
-  local state=$1 mirror=$2 suite=$3 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+  local state=$1 mirror=$2 suite=$3 overlay=${4:-} keyring=/usr/share/keyrings/debian-archive-keyring.gpg
   mkdir -p "$state/lists/partial" "$state/archives/partial"
   : >"$state/status"
   { apt-config dump | grep -E '^(Acquire::|APT::Architecture)' | grep -v '^Acquire::IndexTargets'
@@ -12,7 +13,7 @@ configure_apt() {
 Dir::Etc::parts "/dev/null";
 Dir::Etc::main "/dev/null";
 Dir::Etc::sourceparts "/dev/null";
-Dir::Etc::preferences "/dev/null";
+Dir::Etc::preferences "$state/preferences";
 Dir::Etc::preferencesparts "/dev/null";
 Dir::Etc::sourcelist "$state/sources.list";
 Dir::State "$state";
@@ -30,7 +31,11 @@ APT::Get::AllowUnauthenticated "false";
 CONFIGURATION
   } >"$state/apt.conf"
   [ -r $keyring ] && keyring="signed-by=$keyring " || keyring=''
-  printf 'deb [%sarch=amd64] %s %s main\n' "$keyring" "$mirror" "$suite" >"$state/sources.list"
+  for suite in "$suite" ${overlay:+"$overlay"}; do
+    printf 'deb [%sarch=%s] %s %s main\n' "$keyring" "$(dpkg --print-architecture)" "$mirror" "$suite"
+  done >"$state/sources.list"
+  : >"$state/preferences"
+  [ -z "$overlay" ] || printf 'Package: postgresql-* libpq5\nPin: release a=%s\nPin-Priority: 500\n' "$overlay" >"$state/preferences"
   export APT_CONFIG=$state/apt.conf
 }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
@@ -42,6 +43,8 @@ public static class AgentSettings
             Rewind = local.Rewind,
             // What the agent itself sets is not a setting; the layer below derives it from the fields above.
             Parameters = ServerParameters.Of(effective.Parameters.Values.Where(p => p.Origin != SettingOrigin.Agent)
+                // This default depends on the version of the data directory.
+                .Where(p => p is not { Name: EnforcedParameters.MaxLocks, Origin: SettingOrigin.Default })
                 .Select(p => KeyValuePair.Create(p.Name, p.Value))),
             PgHba = effective.PgHba ?? [],
             PgIdent = effective.PgIdent ?? [],

@@ -10,6 +10,12 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// </summary>
 public static class EnforcedParameters
 {
+    /// <summary>The only parameter whose default depends on the version.</summary>
+    public const string MaxLocks = "max_locks_per_transaction";
+
+    /// <summary>From this version on, <see cref="MaxLocks"/> needs twice the value for the same number of locks.</summary>
+    internal const int DoubledLocksMajor = 19;
+
     private sealed record Rule(string Default, int? Minimum, params string[] Allowed);
 
     private static readonly ImmutableSortedDictionary<string, Rule> Rules = new Dictionary<string, Rule>
@@ -18,7 +24,7 @@ public static class EnforcedParameters
         ["max_connections"] = new("100", 25),
         ["max_wal_senders"] = new("10", 3),
         ["max_prepared_transactions"] = new("0", 0),
-        ["max_locks_per_transaction"] = new("64", 32),
+        [MaxLocks] = new("64", 32),
         ["track_commit_timestamp"] = new("off", null),
         ["max_replication_slots"] = new("10", 4),
         ["max_worker_processes"] = new("8", 2),
@@ -35,7 +41,9 @@ public static class EnforcedParameters
     public static bool IsAgentOnly(string name) => AgentOnly.Contains(name);
 
     /// <summary>The command-line parameters as configured.</summary>
-    public static ImmutableSortedDictionary<string, string> Configured(PostgresSettings settings)
+    /// <param name="settings">The configuration.</param>
+    /// <param name="majorVersion">The server's version; 0 gives the defaults of the versions before 19.</param>
+    public static ImmutableSortedDictionary<string, string> Configured(PostgresSettings settings, int majorVersion = 0)
     {
         var result = ServerParameters.None.ToBuilder();
         result["listen_addresses"] = string.Join(',', settings.ListenAddresses);
@@ -43,6 +51,7 @@ public static class EnforcedParameters
         result["cluster_name"] = settings.Scope;
         result["hot_standby"] = "on";
         foreach ((string name, Rule rule) in Rules) result[name] = Value(settings, name, rule);
+        if (majorVersion >= DoubledLocksMajor) result[MaxLocks] = Value(settings, MaxLocks, Rules[MaxLocks] with { Default = "128" });
         return result.ToImmutable();
     }
 
@@ -50,9 +59,9 @@ public static class EnforcedParameters
     /// The command-line parameters for a start. A standby with lower limits than its primary had would stop with an error
     /// while it replays: it starts with what its control file says, and keeps the lower value as pending.
     /// </summary>
-    public static ImmutableSortedDictionary<string, string> ForStart(PostgresSettings settings, LaunchMode mode, StandbyLimits? limits)
+    public static ImmutableSortedDictionary<string, string> ForStart(PostgresSettings settings, LaunchMode mode, StandbyLimits? limits, int majorVersion)
     {
-        ImmutableSortedDictionary<string, string> configured = Configured(settings);
+        ImmutableSortedDictionary<string, string> configured = Configured(settings, majorVersion);
         if (mode != LaunchMode.Standby || limits is null) return configured;
         return configured.SetItems(
         [
@@ -60,7 +69,7 @@ public static class EnforcedParameters
             AtLeast(configured, "max_worker_processes", limits.MaxWorkerProcesses),
             AtLeast(configured, "max_wal_senders", limits.MaxWalSenders),
             AtLeast(configured, "max_prepared_transactions", limits.MaxPreparedTransactions),
-            AtLeast(configured, "max_locks_per_transaction", limits.MaxLocksPerTransaction),
+            AtLeast(configured, MaxLocks, limits.MaxLocksPerTransaction),
         ]);
     }
 

@@ -44,6 +44,11 @@ internal static class HbaOptions
                 if (type != "hostssl") return $"'{name}' works only with 'hostssl'";
                 if (WhyNoValue(name, value, method, majorVersion) is { } wrong) return wrong;
             }
+            else if (name.StartsWith("validator.", StringComparison.Ordinal) && majorVersion is 0 or >= 19)
+            {
+                // The validator module defines these options, and PostgreSQL checks their names only at a login.
+                if (method != "oauth") return $"'{name}' does not work with '{method}'";
+            }
             else if (!MethodsOf.TryGetValue(name, out string[]? methods))
             {
                 return $"'{name}' is not a valid option";

@@ -170,6 +170,7 @@ public sealed class HbaRules
         string method = fields[next][0].Text;
         if (!Methods.Contains(method)) return (null, $"'{method}' is not a valid authentication method");
         if (method == "oauth" && majorVersion is > 0 and < 18) return (null, "'oauth' requires PostgreSQL 18 or later");
+        if (method == "radius" && majorVersion >= 19) return (null, "'radius' was removed in PostgreSQL 19");
         if (method == "peer" && type != "local") return (null, "'peer' works only with 'local'");
         if (method == "cert" && type != "hostssl") return (null, "'cert' works only with 'hostssl'");
         if (method == "gss" && type == "local") return (null, "'gss' does not work with 'local'");

@@ -28,7 +28,12 @@ internal static class ParameterHistory
         (18, "autovacuum_vacuum_max_threshold autovacuum_worker_slots enable_distinct_reordering enable_self_join_elimination "
             + "extension_control_path file_copy_method idle_replication_slot_timeout io_max_combine_limit io_max_concurrency io_method io_workers "
             + "log_lock_failures max_active_replication_origins md5_password_warnings oauth_validator_libraries ssl_groups ssl_tls13_ciphers "
-            + "track_cost_delay_timing vacuum_max_eager_freeze_failure_rate vacuum_truncate"));
+            + "track_cost_delay_timing vacuum_max_eager_freeze_failure_rate vacuum_truncate"),
+        (19, "autovacuum_analyze_score_weight autovacuum_freeze_score_weight autovacuum_max_parallel_workers "
+            + "autovacuum_multixact_freeze_score_weight autovacuum_vacuum_insert_score_weight autovacuum_vacuum_score_weight "
+            + "debug_print_raw_parse enable_eager_aggregate hosts_file io_max_workers io_min_workers io_worker_idle_timeout "
+            + "io_worker_launch_interval log_autoanalyze_min_duration max_repack_replication_slots min_eager_agg_group_size "
+            + "password_expiration_warning_threshold ssl_sni timing_clock_source wal_sender_shutdown_timeout"));
 
     private static readonly FrozenDictionary<string, int> Went = RemovedParameters.Since;
 
@@ -39,7 +44,7 @@ internal static class ParameterHistory
         (16, "file_extend_method"));
 
     /// <summary>All names that came or went.</summary>
-    internal static IEnumerable<string> Names => Came.Keys.Concat(Went.Keys).Concat(CameLater.Keys);
+    internal static IEnumerable<string> Names => Came.Keys.Concat(Went.Keys).Concat(CameLater.Keys).Distinct();
 
     /// <summary>Why a version does not know a name that others know; null for a name that none of them knows.</summary>
     internal static string? Explain(string name, int majorVersion) =>

@@ -93,7 +93,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         SortedDictionary<string, string> result = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string name, string value) in settings.Parameters)
             if (!EnforcedParameters.IsAgentOnly(name) && !RecoveryParameters.Contains(name)) result[name] = value;
-        foreach ((string name, string value) in EnforcedParameters.Configured(settings)) result[name] = value;
+        foreach ((string name, string value) in EnforcedParameters.Configured(settings, majorVersion)) result[name] = value;
         if (!settings.UnixSocketDirectories.IsEmpty) result["unix_socket_directories"] = string.Join(',', settings.UnixSocketDirectories);
         // Without feedback the primary would remove rows of the system catalogs that a copy needs.
         if (HasCopies || settings.SendsCascadeFeedback) result["hot_standby_feedback"] = "on";

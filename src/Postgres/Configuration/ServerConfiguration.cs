@@ -59,7 +59,8 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     public ImmutableArray<string> CommandLine(LaunchMode mode, ControlData? control)
     {
         List<string> options = [$"--config_file={ConfigurationFile}"];
-        foreach ((string name, string value) in EnforcedParameters.ForStart(written ?? settings, mode, control?.Limits)) options.Add($"--{name}={value}");
+        foreach ((string name, string value) in EnforcedParameters.ForStart(written ?? settings, mode, control?.Limits, control?.MajorVersion ?? 0))
+            options.Add($"--{name}={value}");
         return [.. options];
     }
 

@@ -5,7 +5,7 @@ namespace Patroni.Raft.Postgres.Directories;
 /// <summary>The state file of a replication slot (ReplicationSlotOnDisk in PostgreSQL's slot.c).</summary>
 internal static class SlotState
 {
-    // The format of PostgreSQL 17 and 18.
+    // The format of PostgreSQL 17 to 19.
     private const int Version = 5, Length = 200, ChecksumAt = 4, VersionAt = 8, SyncedAt = 193;
 
     /// <summary>

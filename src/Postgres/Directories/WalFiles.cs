@@ -5,7 +5,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Postgres.Directories;
 
 /// <summary>
-/// Reads page and record headers in <c>pg_wal</c> (xlog_internal.h, xlogrecord.h; the same in versions 12 to 18). It needs neither a running server nor
+/// Reads page and record headers in <c>pg_wal</c> (xlog_internal.h, xlogrecord.h; the same in versions 12 to 19). It needs neither a running server nor
 /// pg_waldump, and it sees an incomplete last record, which both leave out.
 /// </summary>
 /// <param name="dataDir">The data directory.</param>

@@ -178,7 +178,7 @@ public sealed partial class RestoredCopy
         string configuration = Path.Combine(note.Sockets, "postgresql.conf"), hba = Path.Combine(note.Sockets, "pg_hba.conf");
         DurableFile.Write(configuration, RestoreParameters.Render(settings, control));
         DurableFile.Write(hba, "local all all trust\n");
-        var limits = EnforcedParameters.ForStart(settings, LaunchMode.Standby, control.Limits);
+        var limits = EnforcedParameters.ForStart(settings, LaunchMode.Standby, control.Limits, control.MajorVersion);
         List<KeyValuePair<string, string>> options =
         [
             new("config_file", configuration), new("hba_file", hba), new("listen_addresses", ""), new("unix_socket_directories", note.Sockets),

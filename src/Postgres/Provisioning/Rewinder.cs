@@ -262,7 +262,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     private async Task<string?> RecoverAsync(ControlData control, CancellationToken cancellation)
     {
         List<string> arguments = ["--single", "-D", settings.DataDir];
-        foreach ((string name, string value) in EnforcedParameters.ForStart(settings, LaunchMode.Standby, control.Limits))
+        foreach ((string name, string value) in EnforcedParameters.ForStart(settings, LaunchMode.Standby, control.Limits, control.MajorVersion))
             if (name is not ("listen_addresses" or "port" or "wal_level")) arguments.AddRange(["-c", $"{name}={value}"]);
         // It does not start with less than logical where a logical slot is, and archiving needs replica.
         arguments.AddRange(

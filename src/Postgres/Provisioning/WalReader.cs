@@ -13,12 +13,12 @@ internal readonly record struct WalRecord(Lsn Start, Lsn End, uint Checksum, lon
 
 /// <summary>
 /// Reads the records of one timeline up to the end of valid WAL. pg_waldump reports that end only in an error message. The layout is the same in all supported
-/// versions (xlog_internal.h, xlogrecord.h, xact.h).
+/// versions, except for one page flag (xlog_internal.h, xlogrecord.h, xact.h).
 /// </summary>
 internal sealed class WalReader(string walDirectory, TimelineId timeline, int segmentBytes, CancellationToken cancellation) : IDisposable
 {
     private const int ShortPageHeader = 24, LongPageHeader = 40, RecordHeader = 24, ChecksumOffset = 20;
-    private const int Continues = 0x01, ReplacesAbortedRecord = 0x08;
+    private const int Continues = 0x01, PageMagicOf18 = 0xD118;
     private const int XlogManager = 0, Switch = 0x40, TransactionManager = 1, Commit = 0x00, CommitPrepared = 0x30;
     private const long PostgresEpochUnixMs = 946_684_800_000;
 
@@ -30,6 +30,8 @@ internal sealed class WalReader(string walDirectory, TimelineId timeline, int se
 
     private int Offset => (int)(position % (ulong)page.Length);
     private int PageFlags => BitConverter.ToUInt16(page, 2);
+    // XLP_FIRST_IS_OVERWRITE_CONTRECORD. PostgreSQL 19 moved it to a bit that has another meaning in older versions.
+    private int ReplacesAbortedRecord => BitConverter.ToUInt16(page, 0) > PageMagicOf18 ? 0x04 : 0x08;
     private uint ContinuedBytes => BitConverter.ToUInt32(page, 16);
 
     /// <summary>The file of a segment; null when it is missing. A promotion with archiving renames the last segment of the old timeline.</summary>

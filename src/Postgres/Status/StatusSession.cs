@@ -26,7 +26,7 @@ internal sealed class StatusSession : IAsyncDisposable
         this.connection = connection;
         this.batch = batch;
         this.settings = settings;
-        enforced = EnforcedParameters.Configured(settings);
+        enforced = EnforcedParameters.Configured(settings, connection.PostgreSqlVersion.Major);
         version = connection.PostgreSqlVersion.Major * 10000 + connection.PostgreSqlVersion.Minor;
     }
 

@@ -91,7 +91,7 @@ public sealed class PgUpgrade
         if (!result.IsSuccess) throw new IOException($"initdb of PostgreSQL {to} failed: {result.Describe()}");
 
         // The schema may need these limits and libraries. Standbys need the wal_level with which the new cluster ran last.
-        IEnumerable<KeyValuePair<string, string>> parameters = EnforcedParameters.Configured(Old)
+        IEnumerable<KeyValuePair<string, string>> parameters = EnforcedParameters.Configured(Old, to)
             .Where(static parameter => !EnforcedParameters.IsAgentOnly(parameter.Key))
             .Concat(Old.Parameters.Where(static parameter => parameter.Key.Contains('.') || parameter.Key == "max_active_replication_origins"))
             .Concat(cluster.Libraries);

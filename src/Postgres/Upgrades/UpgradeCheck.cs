@@ -75,6 +75,9 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         {
             await tool.CheckAsync(cancellation);
             DescribeSlots(cluster, dynamic);
+            if (from < EnforcedParameters.DoubledLocksMajor && to >= EnforcedParameters.DoubledLocksMajor
+                && dynamic.Postgresql.Parameters.TryGetValue(EnforcedParameters.MaxLocks, out string? locks))
+                findings.Add($"{EnforcedParameters.MaxLocks} is {locks}, and PostgreSQL {to} needs twice that value for the same number of locks");
             double seconds = 4 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
             findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
                 $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "

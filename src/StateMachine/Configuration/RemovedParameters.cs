@@ -15,6 +15,7 @@ public static class RemovedParameters
         (15, "stats_temp_directory"),
         (16, "force_parallel_mode promote_trigger_file vacuum_defer_cleanup_age"),
         (17, "db_user_namespace old_snapshot_threshold trace_recovery_messages"),
+        (19, "escape_string_warning io_workers"),
     }.SelectMany(static row => row.Names.Split(' ').Select(name => KeyValuePair.Create(name, row.Version)))
         .ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
 

@@ -19,13 +19,13 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
     [Theory]
     [InlineData(13, 15, "postgresql/13/main", "etc/13/main")]
     [InlineData(15, 17, "pgsql/15/data", null)]
-    [InlineData(15, 18, "pgdata", null)]
+    [InlineData(15, 19, "pgdata", null)]
     [InlineData(17, 18, "pg17/data", "etc")]
     public async Task Standbys_upgrade_their_own_files_and_can_take_over(int from, int to, string dataDir, string? configDir)
     {
         await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm, from, to, dataDir);
-        // PostgreSQL 18 turns checksums on by default.
-        bool hasChecksums = (from, to) != (15, 18);
+        // From version 18 on, initdb turns checksums on by default.
+        bool hasChecksums = (from, to) != (15, 19);
         Configure(cluster, configDir, hasChecksums);
         await cluster.FormAndRunAsync(async () =>
         {

@@ -13,7 +13,7 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 public sealed class VersionsTests
 {
     [Theory]
-    [Majors(13, 17, 18)]
+    [Majors(13, 17, 18, 19)]
     [Majors(14, 16)]
     public async Task A_cluster_with_a_tablespace_is_formed_reconfigured_switched_rewound_and_cloned(int major)
     {
@@ -27,6 +27,7 @@ public sealed class VersionsTests
         {
             await cluster.FormAsync();
             foreach (TestNode node in cluster.Nodes) Assert.Equal(major, (int)(await node.GetAsync("/patroni")).Json!["server_version"]! / 10000);
+            Assert.Equal(major >= 19 ? "128" : "64", await (await cluster.PrimaryAsync()).SqlAsync("SHOW max_locks_per_transaction"));
             await cluster.MakeSynchronousAsync();
             await using Writer writer = await Writer.StartAsync(cluster);
             await RaiseConnectionsAsync(cluster);
@@ -59,7 +60,7 @@ public sealed class VersionsTests
     }
 
     [Theory]
-    [Majors(13, 17, 18)]
+    [Majors(13, 17, 18, 19)]
     [Majors(14, 16)]
     public async Task A_running_primary_is_adopted_without_a_restart(int major)
     {

@@ -1,8 +1,11 @@
 using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Values;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Postgres;
@@ -46,6 +49,28 @@ public sealed class OtherVersionsTests
         Assert.Empty(status.PendingRestart);
         Assert.Contains(status.FileErrors, error => error.StartsWith($"{included} line 1: ", StringComparison.Ordinal));
         await Wait.UntilAsync("the process that summarizes WAL", () => a.Controller.WakeSummarizer());
+    }
+
+    /// <summary>PostgreSQL marks the page that follows an incomplete record, and version 19 uses another flag for that.</summary>
+    [Theory]
+    [InlineData(18)]
+    [InlineData(19)]
+    public async Task Wal_is_read_past_a_record_that_a_crash_left_incomplete(int major)
+    {
+        const int SegmentBytes = 16 << 20;
+        string binaries = await OtherPostgres.BinariesAsync(major);
+        await using TestInstance a = await TestInstance.PrimaryAsync("a", settings => settings with { BinDir = binaries });
+        string wal = Path.Combine(a.Settings.DataDir, "pg_wal");
+        Lsn start = await a.EndOfRecordsAsync();
+        await a.SqlAsync($"SELECT pg_logical_emit_message(true, 'long', repeat('x', {SegmentBytes}))");
+        string lastSegment = (string)(await a.SqlAsync("SELECT pg_walfile_name(pg_current_wal_insert_lsn())"))!;
+        await a.StopAsync(StopMode.Immediate);
+        File.Delete(Path.Combine(wal, lastSegment));
+        await a.StartAsync(LaunchMode.Primary);
+        Lsn end = await a.EndOfRecordsAsync();
+
+        using var reader = new WalReader(wal, new(1), SegmentBytes, default);
+        Assert.Contains(end, reader.Read(start).Select(static record => record.End));
     }
 
     /// <summary>From version 18 on nobody is let in with a slot that PostgreSQL gave up, whatever WAL it still has.</summary>

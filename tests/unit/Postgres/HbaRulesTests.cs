@@ -82,6 +82,13 @@ public sealed class HbaRulesTests
         Assert.Null(HbaRules.Parse(["hostssl all all all md5 clientcert=1"], 13).Problem);
         Assert.NotNull(HbaRules.Parse(["hostssl all all all md5 clientcert=1"], 14).Problem);
         Assert.NotNull(HbaRules.Parse(["hostssl all all all md5 clientname=DN"], 13).Problem);
+        const string Radius = "host all all all radius radiusservers=a radiussecrets=b";
+        Assert.Null(HbaRules.Parse([Radius], 18).Problem);
+        Assert.NotNull(HbaRules.Parse([Radius], 19).Problem);
+        const string Validator = "host all all all oauth issuer=https://issuer scope=openid validator.audience=db";
+        Assert.NotNull(HbaRules.Parse([Validator], 18).Problem);
+        Assert.Null(HbaRules.Parse([Validator], 19).Problem);
+        Assert.NotNull(HbaRules.Parse(["host all all all md5 validator.audience=db"], 19).Problem);
     }
 
     [Theory]

@@ -308,13 +308,22 @@ public sealed class ServerConfigurationTests : IDisposable
         Assert.Contains($"--{name}={effective}", new ServerConfiguration(Settings((name, wanted))).CommandLine(LaunchMode.Primary, null));
 
     [Fact]
+    public void Default_of_max_locks_doubles_with_version_19_and_a_configured_value_stays()
+    {
+        const string Name = EnforcedParameters.MaxLocks;
+        Assert.Equal("64", EnforcedParameters.Configured(Settings(), 18)[Name]);
+        Assert.Equal("128", EnforcedParameters.Configured(Settings(), 19)[Name]);
+        Assert.Equal("64", EnforcedParameters.Configured(Settings((Name, "64")), 19)[Name]);
+    }
+
+    [Fact]
     public void A_standby_starts_with_the_limits_of_its_control_file_a_primary_with_its_own()
     {
         StandbyLimits limits = new(500, 20, 5, 7, 128);
         PostgresSettings settings = Settings(("max_connections", "50"));
-        Assert.Equal("500", EnforcedParameters.ForStart(settings, LaunchMode.Standby, limits)["max_connections"]);
-        Assert.Equal("10", EnforcedParameters.ForStart(settings, LaunchMode.Standby, limits)["max_wal_senders"]);
-        Assert.Equal("50", EnforcedParameters.ForStart(settings, LaunchMode.Primary, limits)["max_connections"]);
+        Assert.Equal("500", EnforcedParameters.ForStart(settings, LaunchMode.Standby, limits, 15)["max_connections"]);
+        Assert.Equal("10", EnforcedParameters.ForStart(settings, LaunchMode.Standby, limits, 15)["max_wal_senders"]);
+        Assert.Equal("50", EnforcedParameters.ForStart(settings, LaunchMode.Primary, limits, 15)["max_connections"]);
     }
 
     [Fact]
