@@ -17,7 +17,8 @@ public sealed record GuardCommand(string File, ImmutableArray<string> Arguments)
     }
 
     /// <summary>A small heap, no helper threads, and what the runtime needs to be found.</summary>
-    internal static Dictionary<string, string> Surroundings()
+    /// <param name="pageSize">The kernel's page size in bytes.</param>
+    internal static Dictionary<string, string> Surroundings(int pageSize)
     {
         Dictionary<string, string> environment = [];
         foreach (DictionaryEntry entry in Environment.GetEnvironmentVariables())
@@ -25,7 +26,8 @@ public sealed record GuardCommand(string File, ImmutableArray<string> Arguments)
                 environment[name] = value;
         environment["DOTNET_gcServer"] = environment["DOTNET_gcConcurrent"] = "0";
         // Hexadecimal without a prefix: a native binary does not read the other form, and says nothing (measured).
-        environment["DOTNET_GCHeapHardLimit"] = "2000000";
+        // With the larger pages of some arm64 kernels, .NET 10 crashes at its start if the limit is this small.
+        if (pageSize == 4096) environment["DOTNET_GCHeapHardLimit"] = "2000000";
         // The budget too, which otherwise grows to megabytes: a look at all processes of a machine allocates, and a guard lives for months.
         environment["DOTNET_GCgen0size"] = environment["DOTNET_GCgen0MaxBudget"] = "40000";
         environment["DOTNET_EnableDiagnostics"] = "0";

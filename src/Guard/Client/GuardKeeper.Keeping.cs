@@ -129,7 +129,7 @@ public sealed partial class GuardKeeper
             File = command.File,
             Arguments = [.. command.Arguments, GuardProgram.Verb, files.DataDir],
             WorkingDirectory = files.Directory,
-            Environment = GuardCommand.Surroundings(),
+            Environment = GuardCommand.Surroundings(Environment.SystemPageSize),
             LogFile = files.Log,
         });
         Libc.KeepRights(HostNetwork.Rights);
