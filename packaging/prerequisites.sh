@@ -63,6 +63,24 @@ require_dotnet() {
 has_linker() { command -v gcc >/dev/null || command -v clang >/dev/null; }
 require_linker() { has_linker || require_package "a linker for the native binary" gcc zlib1g-dev; }
 
+# The CPU of this machine, as .NET names it in linux-x64 and linux-arm64.
+native_cpu() {
+  case $(uname -m) in
+    x86_64) echo x64 ;;
+    aarch64) echo arm64 ;;
+    *) fail "the CPU $(uname -m) is not supported; use x86-64 or arm64" ;;
+  esac
+}
+
+# require_cross_linker CPU: the compiler that Directory.Build.targets uses for the other CPU.
+require_cross_linker() {
+  local triplet=aarch64-linux-gnu debian=arm64
+  [ "$1" = arm64 ] || triplet=x86_64-linux-gnu debian=amd64
+  command -v "$triplet-gcc" >/dev/null || require_package "a linker for $1" "gcc-${triplet/_/-}" "libc6-dev-$debian-cross"
+}
+
+require_rpmbuild() { command -v rpmbuild >/dev/null || require_package rpmbuild rpm; }
+
 # Prints the directory of the PostgreSQL server binaries: $PG_BIN_DIR, version 15, else the newest of 12 and up.
 find_postgres_bin() {
   local dir version best=
@@ -70,7 +88,7 @@ find_postgres_bin() {
     [ -x "$PG_BIN_DIR/postgres" ] && printf '%s\n' "$PG_BIN_DIR"
     return
   fi
-  for version in 15 18 17 16 14 13 12; do
+  for version in 15 19 18 17 16 14 13 12; do
     for dir in "/usr/lib/postgresql/$version/bin" "/usr/pgsql-$version/bin"; do
       [ -z "$best" ] && [ -x "$dir/postgres" ] && [ -x "$dir/initdb" ] && best=$dir
     done
