@@ -35,6 +35,7 @@ nav:
       - install.md
       - tutorial.md
       - production.md
+      - manual-setup.md
       - migration.md
   - Concepts:
       - concepts.md

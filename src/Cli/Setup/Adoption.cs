@@ -34,7 +34,7 @@ internal sealed class Adoption
             : $"{PostmasterPidFile.Read(data)?.Port}" != instance.Always["port"] ? $"its data directory {data} is not on this machine, or is not readable"
             : !instance.Notes.IsEmpty ? instance.Notes[0]
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
-                ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/production.md"
+                ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/manual-setup.md"
             : null;
         return refusal is null ? new(target, instance) : throw new CliException($"The server cannot be adopted: {refusal}.");
     }
@@ -44,10 +44,7 @@ internal sealed class Adoption
     {
         (string superuser, string replication, string rewind) =
             await new AdoptedRoles(target).ChooseAsync(NodeFile.ReplicationRole, NodeFile.RewindRole, cancellation);
-        return target.User.Password is { } known && superuser != target.User.Username && !target.Address.Host.StartsWith('/')
-            ? NodeFile.NewSecrets(target.User.Username, replication, rewind)
-                .Merge(Map(("postgresql", Map(("authentication", Map(("superuser", Map(("password", Text(known))))))))))
-            : NodeFile.NewSecrets(superuser, replication, rewind);
+        return NodeFile.NewSecrets(superuser, replication, rewind);
     }
 
     /// <summary>The server's settings as sections of the file.</summary>
@@ -57,19 +54,17 @@ internal sealed class Adoption
         SettingMap local = read.Section("postgresql"), dynamic = read.Section("bootstrap.dcs");
         string Role(string kind) => SettingReader.Text(secrets.Find($"postgresql.authentication.{kind}.username"))!;
 
-        // The superuser's rule comes last if the role existed, so that it does not change how that role's clients log in.
-        bool isShared = Role("superuser") == target.User.Username;
-        string superuser = $"host all \"{Role("superuser")}\" samehost scram-sha-256";
         string[] rules =
         [
-            $"host replication {Role("replication")} all scram-sha-256", $"host {target.Database} {Role("rewind")} all scram-sha-256",
-            .. isShared ? [.. instance.PgHba, superuser] : (string[])[superuser, .. instance.PgHba],
+            .. FirstRules(Role("superuser")),
+            $"host replication {Role("replication")} all scram-sha-256", $"host all {Role("rewind")} all scram-sha-256",
+            .. instance.PgHba.Where(rule => !FirstRules(Role("superuser")).Contains(rule)),
         ];
         SettingMap shared = Map(("use_pg_rewind", Flag(true)), ("pg_hba", List(rules)));
         if (!instance.PgIdent.IsEmpty) shared = shared.With("pg_ident", List(instance.PgIdent));
         local = local.Without("pg_hba").Without("pg_ident").Without("authentication").Without("connect_address")
             .With("listen", Text($"{Listen(plan)}:{plan.Postgres!.Port}"));
-        if (isShared && target.Address.Host.StartsWith('/')) local = local.With("use_unix_socket", Flag(true));
+        if (target.Address.Host.StartsWith('/')) local = local.With("use_unix_socket", Flag(true));
         return Map(("bootstrap", Map(("dcs", dynamic.Merge(Map(("postgresql", shared)))))), ("postgresql", local));
     }
 
@@ -78,7 +73,13 @@ internal sealed class Adoption
         || (instance.Always["wal_log_hints"] != "on" && instance.Always["data_checksums"] != "on");
 
     public Task CreateRolesAsync(NodeConfiguration node, CancellationToken cancellation) =>
-        new AdoptedRoles(target).CreateAsync(AgentSettings.ForPostgres(node, DynamicConfiguration.Default), cancellation);
+        new AdoptedRoles(target).CreateAsync(
+            AgentSettings.ForPostgres(node, DynamicConfiguration.Default), instance.Always["hba_file"], FirstRules(node.Postgresql!.Superuser.Username), cancellation);
+
+    /// <summary>A role that existed before logs in as this command did, and gets no rule that could affect its other clients.</summary>
+    private string[] FirstRules(string superuser) => superuser == target.User.Username
+        ? []
+        : [$"local all {superuser} scram-sha-256", $"host all {superuser} samehost scram-sha-256"];
 
     private string Listening => instance.Always["listen_addresses"].Replace(" ", "", StringComparison.Ordinal);
 

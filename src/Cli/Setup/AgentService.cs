@@ -110,7 +110,8 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
                 await RequireRunningAsync(node, cancellation);
                 sinceAlive.Restart();
             }
-            await patience.PauseAsync(status?.Raft?.Note ?? job ?? status?.Raft?.Reason ?? failure,
+            await patience.PauseAsync(
+                status?.Raft?.Note ?? job ?? (status?.Raft?.Reason is { Length: > 0 } reason ? reason : answer is null ? failure : "the agent is starting"),
                 $"The agent keeps trying. See {(Unit is { } unit ? $"'journalctl -u {unit}'" : LogFileOf(node))}.", cancellation);
         }
     }

@@ -155,7 +155,12 @@ public sealed class ScriptPlayer
     private Command Next() => State is { Handover: { Kind: HandoverKind.Switchover, ScheduledAtUnixMs: null }, Leadership: Led } && Pick(5) == 0
         ? new HoldClients(Holder, State.Handover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
         : (State.Operation is not null || State.Upgrade is { IsFinished: false }) && Pick(10) == 0 ? OfUpgrade()
-        : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation() : OfLeadership();
+        : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation()
+        : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken() : OfLeadership();
+
+    private Command OfToken() => State.JoinTokens is null || Pick(3) == 0
+        ? new IssueJoinToken($"{Pick(2)}", 60, (int)Pick(3))
+        : new UseJoinToken($"{Pick(2)}", $"{Pick(3)}", AnyNode);
 
     private Command OfUpgrade()
     {

@@ -43,7 +43,8 @@ public sealed class ResponseContractTests
                 Assert.True(schema.Evaluate(sent).IsValid, $"GET {path} does not match its schema: {text}");
             }
         }
-        Assert.Empty(routes.Select(static route => route.Path).Except(served));
+        // The key needs a real agent. Setup.QuickStartTests reads it with the same record.
+        Assert.Equal(["/raft/keys/{fingerprint}"], routes.Select(static route => route.Path).Except(served));
     }
 
     /// <summary>Some handlers read their keys one by one, to refuse a request in Patroni's order and words.</summary>

@@ -30,7 +30,7 @@ public sealed class SecurityWarningTests : IDisposable
         Assert.Equal(code, SecurityWarnings.Of(Load(set)).SingleOrDefault());
 
     [Theory]
-    [InlineData("docs/production.md")]
+    [InlineData("docs/manual-setup.md")]
     [InlineData("packaging/main.yml")]
     [InlineData("cluster.sample.json")]
     [InlineData("docs/configuration.md")]

@@ -142,6 +142,10 @@ public sealed class CommandTableTests
             RequestConflict,   RequestConflict,   RequestConflict),
         [typeof(FinishUpgrade)] = new(_ => new FinishUpgrade(1),                                                   RequestConflict,   RequestConflict,
             RequestConflict,   RequestConflict,   RequestConflict),
+        [typeof(IssueJoinToken)] = new(_ => new IssueJoinToken("hash", 60, 1),                                     FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(UseJoinToken)] = new(_ => new UseJoinToken("hash", "claim", B),                                    Invalid,           Invalid,
+            Invalid,           Invalid,           Invalid),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
             Accepted,          IllegalTransition, IllegalTransition),
     };
