@@ -22,9 +22,10 @@ internal static class ClusterChecklist
             string problems = string.Join("; ", ClusterView.Problems(member).Select(static problem => $"{problem.Message} [{problem.Code}]"));
             bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
             string status = serves || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null } ? Warning : Failed;
-            yield return Of("health", "PostgreSQL serves in its role", status, problems.Length > 0 ? problems
+            string? problem = problems.Length > 0 ? problems
                 : serves ? null
-                : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'") with { Node = member.Name };
+                : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'";
+            yield return Of("health", "PostgreSQL serves in its role", status, problem) with { Node = member.Name };
         }
 
         IReadOnlyList<WarningInfo> warnings = view.Document.Raft?.Warnings ?? [];

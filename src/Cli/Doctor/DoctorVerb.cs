@@ -27,7 +27,8 @@ internal static class DoctorVerb
             using SignedClient cluster = client.OpenSigned(parsed);
             using SupportBundle? archive = parsed.GetResult(bundle) is null ? null : new(parsed.GetValue(bundle));
             Diagnosis diagnosis = await Diagnosis.TakeAsync(cluster, stop);
-            int Count(string status) => diagnosis.Findings.Where(finding => finding.Status == status).DistinctBy(static finding => finding with { Node = null }).Count();
+            int Count(string status) =>
+                diagnosis.Findings.Where(finding => finding.Status == status).DistinctBy(static finding => finding with { Node = null }).Count();
 
             if (parsed.GetValue(format) == "json") terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(diagnosis.Findings)));
             else

@@ -117,7 +117,10 @@ internal sealed class SupportBundle : IDisposable
 
             foreach ((string name, string text) in texts) Add(name, redactor.Redact(text));
             foreach ((string name, SettingValue document) in documents)
-                Add(name, name.EndsWith(".yml", StringComparison.Ordinal) ? YamlText.Block(redactor.Redact(document)) : SettingJson.Write(redactor.Redact(document)) + "\n");
+            {
+                SettingValue redacted = redactor.Redact(document);
+                Add(name, name.EndsWith(".yml", StringComparison.Ordinal) ? YamlText.Block(redacted) : SettingJson.Write(redacted) + "\n");
+            }
         }
         DurableFile.Flush(output);
         isWritten = true;

@@ -32,6 +32,8 @@ internal sealed class Adoption
         string data = instance.Always["data_directory"], rules = instance.Always["hba_file"];
         string? refusal = instance.InRecovery ? "it is a standby. Run 'init --adopt' on the primary"
             : $"{PostmasterPidFile.Read(data)?.Port}" != instance.Always["port"] ? $"its data directory {data} is not on this machine, or is not readable"
+            : ExistingServer.IsManaged(data)
+                ? $"Patroni or an agent manages it. See docs/migration.md. If that is over, delete patroni.dynamic.json in {data}"
             : !instance.Notes.IsEmpty ? instance.Notes[0]
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
                 ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/manual-setup.md"

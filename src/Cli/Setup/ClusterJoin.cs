@@ -108,7 +108,8 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         if (request.IsWitness && !node.IsWitness) throw new CliException($"{file} exists and describes a node with PostgreSQL, not a witness. The file is not changed.");
         // After a change of raft.password, an old token still names a member from raft.join.
         if (token is null || node.Raft.Join.Contains(token.Api) || (node.Raft.Password is { } password
-            && JoinChannel.GroupKeys(RaftSecurity.Password(password, node.Scope, node.Raft.SecondPassword)).Select(JoinChannel.Fingerprint).Contains(token.Fingerprint)))
+            && JoinChannel.GroupKeys(RaftSecurity.Password(password, node.Scope, node.Raft.SecondPassword))
+                .Select(JoinChannel.Fingerprint).Contains(token.Fingerprint)))
         {
             return;
         }

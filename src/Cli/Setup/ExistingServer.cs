@@ -20,8 +20,14 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
         && Directory.EnumerateFileSystemEntries($"{DataDirectory}/base", "*", SearchOption.AllDirectories)
             .All(static path => !uint.TryParse(Path.GetFileName(path), out uint number) || number < FirstUserObject);
 
-    /// <summary>Needs root, as does everything that follows from a result.</summary>
-    public static async Task<ExistingServer?> FindAsync(int port, CancellationToken cancellation)
+    /// <summary>Whether Patroni or an agent manages a data directory.</summary>
+    public static bool IsManaged(string data) => File.Exists(Path.Combine(data, Postgres.Directories.DataDirectory.DynamicConfigurationFile));
+
+    /// <summary>Needs root. A member of another cluster is never a result, because it must not be stopped behind its agent's back.</summary>
+    public static async Task<ExistingServer?> FindAsync(int port, CancellationToken cancellation) =>
+        await FindAnyAsync(port, cancellation) is { } server && !IsManaged(server.DataDirectory) ? server : null;
+
+    private static async Task<ExistingServer?> FindAnyAsync(int port, CancellationToken cancellation)
     {
         ToolResult listed = await HostProgram.RunAsync("pg_lsclusters", ["--no-header"], ListLimit, cancellation);
         foreach (string line in listed.IsSuccess ? listed.Output.Split('\n') : [])

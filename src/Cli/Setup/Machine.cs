@@ -176,7 +176,8 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         return node;
     }
 
-    public static bool IsEmpty(string directory) => !Path.Exists(directory) || (Directory.Exists(directory) && !Directory.EnumerateFileSystemEntries(directory).Any());
+    public static bool IsEmpty(string directory) =>
+        !Path.Exists(directory) || (Directory.Exists(directory) && !Directory.EnumerateFileSystemEntries(directory).Any());
 
     [GeneratedRegex(@"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,49}\z")]
     private static partial Regex PlainName();

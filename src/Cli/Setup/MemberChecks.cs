@@ -47,9 +47,10 @@ internal static class MemberChecks
     {
         foreach (Inspected member in members)
         {
-            yield return Of("clock", "the clock agrees with this machine's", Warning, Math.Abs(member.ClockOffsetMs) <= ClockToleranceMs ? null
+            string? problem = Math.Abs(member.ClockOffsetMs) <= ClockToleranceMs ? null
                 : $"the clock is {Math.Abs(member.ClockOffsetMs) / 1000} s {(member.ClockOffsetMs > 0 ? "ahead of" : "behind")} this machine's, "
-                    + "which shifts schedules and the expiry of tokens; synchronize the clocks") with { Node = member.Report!.Name };
+                    + "which shifts schedules and the expiry of tokens; synchronize the clocks";
+            yield return Of("clock", "the clock agrees with this machine's", Warning, problem) with { Node = member.Report!.Name };
         }
         List<(string Name, string Version, string Architecture)> nodes =
             [.. members.Select(static member => (member.Report!.Name, member.Report.Version, member.Report.Architecture))];

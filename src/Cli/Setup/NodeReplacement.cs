@@ -120,7 +120,8 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         while (true)
         {
             RaftMembersResponse?[] groups = await Task.WhenAll(members.Select(member => api.TryReadAsync<RaftMembersResponse>(member, "/raft/members", cancellation)));
-            Uri? leader = ClusterView.BaseAddress(groups.SelectMany(static group => group?.Members ?? []).FirstOrDefault(static member => member.Role == "leader")?.ApiUrl);
+            Uri? leader = ClusterView.BaseAddress(
+                groups.SelectMany(static group => group?.Members ?? []).FirstOrDefault(static member => member.Role == "leader")?.ApiUrl);
             if (await api.TryReadAsync<RaftMembersResponse>(leader, "/raft/members", cancellation) is { } own) return (leader!, own);
             await patience.PauseAsync("the other members have no Raft leader",
                 "A node can be replaced only while a majority of the voters is running. See 'Recover from a lost quorum' in docs/membership.md.", cancellation);

@@ -13,7 +13,8 @@ namespace Patroni.Raft.Postgres.Setup;
 public sealed class AdoptedRoles(ClientTarget target)
 {
     private const string OwnPrefix = "patroni_raft_";
-    private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(30), ReloadLimit = TimeSpan.FromSeconds(10), ReloadPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(30), ReloadLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ReloadPause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// Chooses the names of the superuser, the replication role and the rewind role. Applications may use the passwords of
@@ -43,7 +44,8 @@ public sealed class AdoptedRoles(ClientTarget target)
         await Users.CreateAsync(server, settings, cancellation);
         await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
         await Users.RenewAsync(connection, settings, cancellation);
-        byte[] rules = await File.ReadAllBytesAsync(hbaFile, cancellation), added = Encoding.UTF8.GetBytes(string.Concat(firstRules.Select(static rule => rule + "\n")));
+        byte[] rules = await File.ReadAllBytesAsync(hbaFile, cancellation);
+        byte[] added = Encoding.UTF8.GetBytes(string.Concat(firstRules.Select(static rule => rule + "\n")));
         if (!rules.AsSpan().StartsWith(added)) DurableFile.Write(Libc.RealPath(hbaFile) ?? hbaFile, [.. added, .. rules], File.GetUnixFileMode(hbaFile));
         await server.ScalarAsync("SELECT pg_catalog.pg_reload_conf()", cancellation);
 

@@ -49,10 +49,14 @@ public sealed class ReplaceAndAdoptTests
     {
         (SetupNode first, SetupNode second) = (cluster["n1"], cluster["n2"]);
         await Shell.MustAsync($"{Product.PostgresBinaries}/initdb", "-D", first.Data, "-U", "postgres", "-N", "--auth-local=trust", "--auth-host=reject");
-        await File.WriteAllTextAsync($"{first.Data}/pg_hba.conf", "local all all trust\nhost all replicator,postgres 127.0.0.1/32 md5\n");
-        await File.AppendAllTextAsync($"{first.Data}/postgresql.conf",
-            $"port = {first.Port}\nunix_socket_directories = '{cluster.Root}'\nwork_mem = 7MB\npassword_encryption = md5\n");
-        await Shell.MustAsync($"{Product.PostgresBinaries}/pg_ctl", "-D", first.Data, "-l", $"{cluster.Root}/server.log", "-w", "start");
+        // Debian's layout: the configuration is outside the data directory, and names it.
+        string etc = Directory.CreateDirectory($"{cluster.Root}/etc/conf.d").Parent!.FullName;
+        foreach (string file in Directory.GetFiles(first.Data, "p*.conf").Where(file => !file.EndsWith(".auto.conf", StringComparison.Ordinal)))
+            File.Move(file, Path.Combine(etc, Path.GetFileName(file)));
+        await File.WriteAllTextAsync($"{etc}/pg_hba.conf", "local all all trust\nhost all replicator,postgres 127.0.0.1/32 md5\n");
+        await File.AppendAllTextAsync($"{etc}/postgresql.conf", $"data_directory = '{first.Data}'\ninclude_dir = 'conf.d'\n"
+            + $"port = {first.Port}\nunix_socket_directories = '{cluster.Root}'\nwork_mem = 7MB\npassword_encryption = md5\n");
+        await Shell.MustAsync($"{Product.PostgresBinaries}/pg_ctl", "-D", etc, "-l", $"{cluster.Root}/server.log", "-w", "start");
         string dsn = $"host={cluster.Root} port={first.Port} user=postgres";
         await Shell.MustAsync($"{Product.PostgresBinaries}/psql", dsn, "-c",
             $"CREATE TABLE t AS SELECT 7 AS id; CREATE ROLE replicator LOGIN PASSWORD 'theirs'; ALTER ROLE postgres PASSWORD {(superuserHasPassword ? "'old'" : "NULL")}");
@@ -69,6 +73,7 @@ public sealed class ReplaceAndAdoptTests
         await cluster.MustAsync("restart", "main", "n1", "--force", "-c", first.File);
         await cluster.MustAsync(["join", SetupCluster.TokenIn(adopted), .. second.Options]);
         Assert.Equal("7 7MB on", await second.SqlAsync("SELECT concat_ws(' ', id, current_setting('work_mem'), current_setting('wal_log_hints')) FROM t"));
+        Assert.Null((await second.GetAsync("/patroni")).Json!["raft"]!["problems"]);
     });
 
     private static async Task LoseDiskAsync(SetupNode node)
