@@ -39,6 +39,19 @@ public sealed class CheckerTests
     public void A_lost_acknowledged_append_is_found() =>
         MustFind(Sound() with { Reads = [], Final = new Dictionary<int, long[]> { [1] = [11, 12, 13] } }, AnomalyKind.Lost);
 
+    [Theory]
+    [InlineData(true, 80, false)]
+    [InlineData(true, 60, true)]
+    [InlineData(false, 80, true)]
+    public void Append_on_a_thawed_node_is_excused_only_if_asynchronous_and_in_time(bool isAsynchronous, long thawEnd, bool isSplitBrain)
+    {
+        History history = Sound() with
+        {
+            Appends = [.. Sound().Appends, Acked(15, 5, 65, 66, First)], Thaws = [new("node1", new(55, thawEnd))], IsAsynchronous = isAsynchronous,
+        };
+        MustFind(history, isSplitBrain ? [AnomalyKind.Lost, AnomalyKind.DoublePrimary] : [AnomalyKind.Lost]);
+    }
+
     [Fact]
     public void A_whole_list_that_is_gone_is_found() =>
         MustFind(Sound() with { Reads = [], Final = new Dictionary<int, long[]>() }, AnomalyKind.Lost);

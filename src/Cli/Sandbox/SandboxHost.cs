@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Patroni.Raft.Cli.Sandbox.Cluster;
 using Patroni.Raft.Cli.Verbs;
@@ -34,7 +33,7 @@ internal static class SandboxHost
         catch (Exception e) when (e is not CliException)
         {
             // Exit code 1 is reserved for a failed run, so even a defect is caught here.
-            error = e is IOException or TimeoutException or UnauthorizedAccessException or Win32Exception or SocketException
+            error = e is IOException or TimeoutException or UnauthorizedAccessException or Win32Exception
                 ? e.Message.TrimEnd('.') + (e.Message.Contains('\n') ? "" : ".") : $"The sandbox failed. Please report this as a bug, with these details:\n{e}";
         }
 

@@ -37,8 +37,12 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
     /// <summary>The worst anomaly that fails a run.</summary>
     /// <param name="anomalies">What the checker found.</param>
     /// <param name="forbidsLoss">False allows lost commits, and the stale reads and reused positions that follow from them.</param>
-    public static Failure? Judge(IReadOnlyList<Anomaly> anomalies, bool forbidsLoss)
+    /// <param name="isFastFailover">
+    /// Allows stale reads (G3b). The relays accept an isolated primary's connections, so its <c>/primary</c> passes longer than in a real partition.
+    /// </param>
+    public static Failure? Judge(IReadOnlyList<Anomaly> anomalies, bool forbidsLoss, bool isFastFailover = false)
     {
+        anomalies = [.. anomalies.Where(anomaly => !(isFastFailover && anomaly.Kind == AnomalyKind.StaleRead))];
         Anomaly[] lost = [.. anomalies.Where(static anomaly => anomaly.Kind == AnomalyKind.Lost)];
         if (anomalies.FirstOrDefault(static anomaly => anomaly.Kind == AnomalyKind.DoublePrimary) is { } split)
             return new(Failure.TwoPrimaries, $"Two primaries accepted writes: {split.Detail}.");
@@ -61,12 +65,13 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
                 failure = await RunCommandAsync(schedule, workload, cancellation);
                 await cluster.RecoverAsync(cancellation);
                 SandboxSettings settings = cluster.Plan.Settings;
+                bool isFast = settings is { IsSynchronous: true, Dynamic.SynchronousFastFailover: true };
                 verdict = Checker.Judge(await workload.EndAsync(cancellation) with
                 {
                     IsAsynchronous = !settings.IsSynchronous,
-                    LeaseNotAwaited = settings is { IsSynchronous: true, Dynamic.SynchronousFastFailover: true } ? settings.Ttl : TimeSpan.Zero,
+                    LeaseNotAwaited = isFast ? settings.Ttl : TimeSpan.Zero,
                 });
-                failure = Judge(verdict.Anomalies, settings.IsSynchronous || options.FailsOnLoss) ?? failure;
+                failure = Judge(verdict.Anomalies, settings.IsSynchronous || options.FailsOnLoss, isFast) ?? failure;
             }
             catch (TimeoutException e)
             {

@@ -1,26 +1,8 @@
-using System.Net.Sockets;
-
 namespace Patroni.Raft.Linux.Isolation;
 
-/// <summary>The parts of a network partition that need no privileges.</summary>
+/// <summary>Finds the process at the other end of a loopback connection.</summary>
 public static class LocalSockets
 {
-    private const int SocketLevel = 1, AttachFilter = 26, DetachFilter = 27;
-
-    /// <summary>Makes the kernel drop or deliver the packets for a socket. A connection to a listener that drops packets times out.</summary>
-    public static unsafe void DropPackets(Socket socket, bool drops)
-    {
-        if (!drops)
-        {
-            socket.SetRawSocketOption(SocketLevel, DetachFilter, [0, 0, 0, 0]);
-            return;
-        }
-        // A struct sock_fprog with one BPF instruction, "return 0" (socket(7)).
-        ulong instruction = 0x06;
-        ulong* program = stackalloc ulong[] { 1, (ulong)&instruction };
-        socket.SetRawSocketOption(SocketLevel, AttachFilter, new ReadOnlySpan<byte>(program, 2 * sizeof(ulong)));
-    }
-
     /// <summary>Whether one of the processes has opened a local TCP connection. Null if the client has already closed the connection.</summary>
     public static bool? IsOpenedBy(int clientPort, int serverPort, IEnumerable<int> pids)
     {

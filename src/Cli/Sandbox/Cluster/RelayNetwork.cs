@@ -14,7 +14,6 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
 
     private readonly CancellationTokenSource ending = new();
     private readonly List<Socket> reservations = [];
-    private readonly Dictionary<Socket, string> listeners = [];
     private volatile Partition? partition;
 
     /// <summary>A free port. A socket that is bound but does not listen keeps the kernel from giving the port to another program.</summary>
@@ -33,24 +32,9 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
     }
 
     /// <summary>Stops all traffic between a node and the other nodes. Data that was sent meanwhile arrives after <see cref="Heal"/>, as with TCP.</summary>
-    public void Isolate(string node)
-    {
-        lock (listeners)
-        {
-            partition = new(node);
-            foreach ((Socket listener, _) in listeners.Where(pair => pair.Value == node)) LocalSockets.DropPackets(listener, true);
-        }
-    }
+    public void Isolate(string node) => partition = new(node);
 
-    public void Heal()
-    {
-        lock (listeners)
-        {
-            foreach ((Socket listener, _) in listeners.Where(pair => pair.Value == partition?.Node)) LocalSockets.DropPackets(listener, false);
-            partition?.Healed.SetResult();
-            partition = null;
-        }
-    }
+    public void Heal() => Interlocked.Exchange(ref partition, null)?.Healed.SetResult();
 
     public void Dispose()
     {
@@ -86,45 +70,42 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
     {
         while (!cancellation.IsCancellationRequested)
         {
-            using (Socket? probe = await ConnectAsync(route.Target, cancellation))
-            {
-                if (probe is null && partition?.Node != route.Node)
-                {
-                    await Task.Delay(ProbeInterval, CancellationToken.None);
-                    continue;
-                }
-            }
-            await ListenAsync(route, cancellation);
+            Socket? probe = await ConnectAsync(route.Target, cancellation);
+            probe?.Dispose();
+            if (probe is not null) await ListenAsync(route, cancellation);
+            await Task.Delay(ProbeInterval, CancellationToken.None);
         }
     }
 
     private async Task ListenAsync(Route route, CancellationToken cancellation)
     {
-        using Socket listener = Bound(route.Port);
         var refused = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         try
         {
-            lock (listeners)
-            {
-                listeners[listener] = route.Node;
-                if (partition?.Node == route.Node) LocalSockets.DropPackets(listener, true);
-            }
+            using Socket listener = Bound(route.Port);
             listener.Listen();
             while (true)
             {
                 Task<Socket> accept = listener.AcceptAsync(cancellation).AsTask();
                 if (await Task.WhenAny(accept, refused.Task) != accept) return;
                 _ = ForwardAsync(await accept, route, refused, cancellation);
+                if (partition is { } now && now.Node == route.Node) await DropConnectionsAsync(listener, route.Port, now, cancellation);
             }
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {
-            await Task.Delay(ProbeInterval, CancellationToken.None);
+            // The caller listens again, unless the network is being disposed.
         }
-        finally
-        {
-            lock (listeners) listeners.Remove(listener);
-        }
+    }
+
+    /// <summary>The kernel drops connection requests while the backlog is full, so they time out as they would in a real partition.</summary>
+    private static async Task DropConnectionsAsync(Socket listener, int port, Partition until, CancellationToken cancellation)
+    {
+        listener.Listen(backlog: 0);
+        using var filler = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        _ = filler.ConnectAsync(IPAddress.Loopback, port, cancellation).AsTask();
+        await until.Healed.Task.WaitAsync(cancellation);
+        listener.Listen();
     }
 
     private async Task ForwardAsync(Socket client, Route route, TaskCompletionSource refused, CancellationToken cancellation)

@@ -12,8 +12,8 @@ internal sealed record SandboxDirectory(string Path, NodeAccount Account)
 {
     private const string Prefix = "patroni-sandbox-";
     private const int IdLength = 10;
-    // The guard's socket is 80 bytes below the parent, and a socket path has at most 107 bytes.
-    private const int LongestParent = 27;
+    // The guard's socket is 81 bytes below the parent, and a socket path has at most 107 bytes.
+    private const int LongestParent = 26;
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 
     public static IReadOnlyList<string> NodeNames { get; } = ["node1", "node2", "node3"];

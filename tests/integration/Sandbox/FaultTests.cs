@@ -1,0 +1,52 @@
+using System.Text.Json.Nodes;
+using System.Xml.Linq;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Sandbox;
+
+/// <summary>The sandbox's faults take effect, and the reports show them.</summary>
+public sealed class FaultTests : IDisposable
+{
+    private readonly SandboxProject project = new();
+
+    public void Dispose() => project.Dispose();
+
+    [Fact]
+    public async Task Command_reaches_the_primary_before_and_after_a_host_crash()
+    {
+        File.WriteAllText(Path.Combine(project.Root, "app.sh"), """
+            set -e
+            psql -Xqc 'CREATE TABLE ports AS SELECT inet_server_port() AS port'
+            patroni-raft list -d "$SANDBOX_API_URLS"
+            touch "$SANDBOX_READY_FILE"
+            until [ -e "$SANDBOX_DONE_FILE" ]; do sleep 0.2; done
+            env -i "$(command -v psql)" -XqAt "$DATABASE_URL" -c 'INSERT INTO ports VALUES (inet_server_port())' -c "SELECT 'ports ' || count(DISTINCT port) FROM ports"
+            """);
+        BackgroundProgram sandbox = project.Start(
+            "patroni-raft sandbox --config dcs.yml --schedule host-crash:0 --wait-ready --no-shrink --json report.json --junit report.xml -- sh app.sh",
+            // Neither the nodes nor the command may follow these.
+            new("PGHOSTADDR", "invalid"), new("PATRONI_POSTGRESQL_DATA_DIR", "/nonexistent"));
+        await sandbox.EndsWithAsync(0);
+
+        Assert.Equal("2", await sandbox.LineAsync("ports "));
+        JsonNode fault = Assert.Single(project.Report["runs"]![0]!["faults"]!.AsArray())!;
+        Assert.Equal(("host-crash", 0), ((string?)fault["fault"], (int?)fault["lost_commits"]));
+        Assert.True((double)fault["outage_seconds"]! > 0);
+        XElement suite = XDocument.Load(Path.Combine(project.Root, "report.xml")).Descendants("testsuite").Single();
+        Assert.Equal(("1", "0"), ((string?)suite.Attribute("tests"), (string?)suite.Attribute("failures")));
+        Assert.Empty(Directory.GetDirectories(project.Root, "patroni-sandbox-*"));
+    }
+
+    [Fact]
+    public async Task Synchronous_cluster_loses_no_commit_under_any_fault()
+    {
+        string[] faults = ["partition", "freeze", "agent-crash", "switchover", "postgres-crash"];
+        await project.Start("patroni-raft sandbox --config dcs.yml --transport http --no-shrink --json report.json --schedule "
+            + string.Join(',', faults.Select(static fault => fault + ":0"))).EndsWithAsync(0);
+
+        JsonNode[] results = [.. project.Report["runs"]![0]!["faults"]!.AsArray()!];
+        Assert.Equal(faults, results.Select(static result => (string?)result["fault"]));
+        Assert.All(results, static result => Assert.Equal(0, (int?)result["lost_commits"]));
+        Assert.All(results[..^1], static result => Assert.NotEqual((string?)result["node"], (string?)result["primary_after"]));
+    }
+}
