@@ -76,7 +76,8 @@ internal static class InteractiveSession
         }
 
         // The managed build needs to find its runtime in other terminals too.
-        string self = Quoted(Environment.GetEnvironmentVariable("DOTNET_ROOT") is { } root ? ["env", $"DOTNET_ROOT={root}", .. SandboxHelper.Self] : SandboxHelper.Self);
+        string[] prefix = Environment.GetEnvironmentVariable("DOTNET_ROOT") is { } root ? ["env", $"DOTNET_ROOT={root}"] : [];
+        string self = Quoted([.. prefix, .. SandboxHelper.Self]);
         using var writer = new StreamReader(typeof(InteractiveSession).Assembly.GetManifestResourceStream("writer.sh")!);
         Write("writer", writer.ReadToEnd());
         Write("patroni-raft", $"#!/bin/sh\nexec {self} \"$@\"\n");

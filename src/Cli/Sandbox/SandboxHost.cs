@@ -18,8 +18,11 @@ internal static class SandboxHost
         using var interrupts = new Interrupts([PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP]);
         using var stop = new CancellationTokenSource();
         string? error = null;
-        Task work = UseDirectoryAsync(terminal, binDirectory, (directory, programs) => new ClusterPlan(directory, settings, programs, transport) is var plan
-            && test is null ? InteractiveSession.RunAsync(plan, terminal, stop.Token) : test!.RunAsync(plan, stop.Token), stop.Token);
+        Task work = UseDirectoryAsync(terminal, binDirectory, (directory, programs) =>
+        {
+            var plan = new ClusterPlan(directory, settings, programs, transport);
+            return test?.RunAsync(plan, stop.Token) ?? InteractiveSession.RunAsync(plan, terminal, stop.Token);
+        }, stop.Token);
         if (await Task.WhenAny(work, interrupts.Received) != work) await stop.CancelAsync();
         try
         {

@@ -14,6 +14,10 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
     // Each fault, from its injection until the recovery.
     private readonly List<(FaultResult Result, long RecoveredAt)> injected = [];
 
+    private SandboxSettings Settings => cluster.Plan.Settings;
+
+    private bool IsFastFailover => Settings is { IsSynchronous: true, Dynamic.SynchronousFastFailover: true };
+
     public static async Task<RunResult> RunAsync(
         ClusterPlan plan, TestOptions options, IReadOnlyList<Fault> schedule, Action<string> say, CancellationToken cancellation)
     {
@@ -64,19 +68,15 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             {
                 failure = await RunCommandAsync(schedule, workload, cancellation);
                 await cluster.RecoverAsync(cancellation);
-                SandboxSettings settings = cluster.Plan.Settings;
-                bool isFast = settings is { IsSynchronous: true, Dynamic.SynchronousFastFailover: true };
-                verdict = Checker.Judge(await workload.EndAsync(cancellation) with
-                {
-                    IsAsynchronous = !settings.IsSynchronous,
-                    LeaseNotAwaited = isFast ? settings.Ttl : TimeSpan.Zero,
-                });
-                failure = Judge(verdict.Anomalies, settings.IsSynchronous || options.FailsOnLoss, isFast) ?? failure;
+                verdict = Check(await workload.EndAsync(cancellation));
+                failure = Judge(verdict.Anomalies, Settings.IsSynchronous || options.FailsOnLoss, IsFastFailover) ?? failure;
             }
             catch (TimeoutException e)
             {
                 say(cluster.LogTails());
-                failure = new(Failure.NoRecovery, e.Message);
+                // Split brain may be the reason, and can be proven without the final data.
+                failure = Judge(Check(workload.Ledger.ToHistory(new Dictionary<int, long[]>())).Anomalies, forbidsLoss: false)
+                    is { Code: Failure.TwoPrimaries } split ? split : new(Failure.NoRecovery, e.Message);
             }
             return new(null, schedule, [.. WithLosses(verdict)], workload.Ledger.Acknowledged, TimeSpan.Zero, failure);
         }
@@ -87,6 +87,9 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             await workload.DisposeAsync();
         }
     }
+
+    private Verdict Check(History history) =>
+        Checker.Judge(history with { IsAsynchronous = !Settings.IsSynchronous, LeaseNotAwaited = IsFastFailover ? Settings.Ttl : TimeSpan.Zero });
 
     private async Task<bool> CreateDatabaseAsync()
     {

@@ -37,6 +37,24 @@ public sealed class FaultTests : IDisposable
         Assert.Empty(Directory.GetDirectories(project.Root, "patroni-sandbox-*"));
     }
 
+    // During a cluster pause, the agent leaves a manually promoted standby running.
+    [Fact]
+    public async Task Second_primary_fails_the_run()
+    {
+        File.WriteAllText(Path.Combine(project.Root, "app.sh"), """
+            set -e
+            patroni-raft pause --wait
+            node=$(patroni-raft list -f tsv | awk -F'\t' '$4 == "Replica" { print $2; exit }')
+            sql() { psql -XqAt -h 127.0.0.1 -p "$(echo "$PGPORT" | cut -d, -f"${node#node}")" -d 'dbname=sandbox_workload target_session_attrs=any' -c "$1"; }
+            sql 'SELECT pg_promote()'
+            until [ "$(sql "SELECT count(*) FROM pulses WHERE node = '$node'")" -gt 5 ]; do sleep 0.2; done
+            patroni-raft resume
+            until patroni-raft reinit sandbox "$node" --force; do sleep 1; done
+            """);
+        await project.Start("patroni-raft sandbox --faults 0 --json report.json -- sh app.sh").EndsWithAsync(1);
+        Assert.Equal("two_primaries", (string?)project.Report["runs"]![0]!["failure"]!["code"]);
+    }
+
     [Fact]
     public async Task Synchronous_cluster_loses_no_commit_under_any_fault()
     {

@@ -11,7 +11,7 @@ internal static class SandboxHelper
     public const string Verb = "sandbox-helper";
 
     /// <summary>The command line of this program.</summary>
-    public static string[] Self => GuardCommand.ThisProgram() is var self ? [self.File, .. self.Arguments] : [];
+    public static string[] Self => [GuardCommand.ThisProgram().File, .. GuardCommand.ThisProgram().Arguments];
 
     public static int Run(string[] args)
     {
