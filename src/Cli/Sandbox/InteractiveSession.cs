@@ -25,7 +25,7 @@ internal static class InteractiveSession
 
             Run this line in each new terminal. It sets PATH, DATABASE_URL and the libpq variables:
 
-              . {plan.Directory.Own}/env
+              . {plan.Directory.Own}/activate
 
             Then try these commands:
 
@@ -82,7 +82,7 @@ internal static class InteractiveSession
         Write("writer", writer.ReadToEnd());
         Write("patroni-raft", $"#!/bin/sh\nexec {self} \"$@\"\n");
         Write("crash-node", $"#!/bin/sh\nexec {self} {SandboxHelper.Verb} crash {cluster.Plan.Directory.Path} \"$@\"\n");
-        Write("env", $"export PATH={Quoted($"{bin}:{cluster.Plan.BinDirectory}")}:\"$PATH\"\nunset {string.Join(' ', ClientVariables.Removed)}\n"
+        Write("activate", $"export PATH={Quoted($"{bin}:{cluster.Plan.BinDirectory}")}:\"$PATH\"\nunset {string.Join(' ', ClientVariables.Removed)}\n"
             + string.Concat(ClientVariables.Of(cluster).Select(static pair => $"export {pair.Key}={Quoted(pair.Value)}\n")));
     }
 }
