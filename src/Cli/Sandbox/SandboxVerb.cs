@@ -33,7 +33,7 @@ internal sealed class SandboxVerb
     private readonly Option<double?> timeout = Values.Seconds("Seconds that the command may run after the last fault (default: 600)", "--timeout");
     private readonly Option<string?> json = Text("--json", "FILE", "Write the report as JSON");
     private readonly Option<string?> junit = Text("--junit", "FILE", "Write the report as JUnit XML");
-    private readonly Option<string?> logs = Text("--logs", "DIR", "Save the logs of a failed run");
+    private readonly Option<string?> logs = Text("--logs", "DIR", "Save the logs of the failed run, or else of the last run");
     private readonly Argument<string[]> program = new("COMMAND")
     { Description = "The command to test, after --. It gets DATABASE_URL and the libpq variables", Arity = ArgumentArity.ZeroOrMore };
 

@@ -28,7 +28,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             RunResult result = await new TestRun(cluster, options, say).RunAsync(schedule, cancellation);
             // Ctrl-C also reaches the command, whose exit is then no failure.
             cancellation.ThrowIfCancellationRequested();
-            if (result.Failure is not null && options.LogDirectory is { } logs) cluster.SaveLogs(logs);
+            if (options.LogDirectory is { } logs) cluster.SaveLogs(logs);
             return result with { Duration = watch.Elapsed };
         }
         catch (Exception e) when (e is IOException or TimeoutException && options.LogDirectory is not null)

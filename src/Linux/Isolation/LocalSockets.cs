@@ -6,13 +6,16 @@ public static class LocalSockets
     /// <summary>Whether one of the processes has opened a local TCP connection. Null if the client has already closed the connection.</summary>
     public static bool? IsOpenedBy(int clientPort, int serverPort, IEnumerable<int> pids)
     {
-        (string client, string server) = ($":{clientPort:X4}", $":{serverPort:X4}");
-        string? inode = ((string[])["/proc/net/tcp", "/proc/net/tcp6"]).Where(File.Exists).SelectMany(File.ReadLines)
+        // The kernel's list can skip a socket while other sockets are being closed.
+        string? inode = Enumerable.Range(0, 3).Select(_ => InodeOf($":{clientPort:X4}", $":{serverPort:X4}")).FirstOrDefault(static found => found is not null);
+        return inode is null ? null : pids.Any(pid => Holds(pid, $"socket:[{inode}]"));
+    }
+
+    private static string? InodeOf(string client, string server) =>
+        ((string[])["/proc/net/tcp", "/proc/net/tcp6"]).Where(File.Exists).SelectMany(File.ReadLines)
             .Where(line => line.Contains(client, StringComparison.Ordinal))
             .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .FirstOrDefault(row => row[1].EndsWith(client, StringComparison.Ordinal) && row[2].EndsWith(server, StringComparison.Ordinal))?[9];
-        return inode is null or "0" ? null : pids.Any(pid => Holds(pid, $"socket:[{inode}]"));
-    }
+            .FirstOrDefault(row => row[1].EndsWith(client, StringComparison.Ordinal) && row[2].EndsWith(server, StringComparison.Ordinal) && row[9] != "0")?[9];
 
     private static bool Holds(int pid, string target)
     {
