@@ -7,8 +7,13 @@ public static class LocalSockets
     public static bool? IsOpenedBy(int clientPort, int serverPort, IEnumerable<int> pids)
     {
         // The kernel's list can skip a socket while other sockets are being closed.
-        string? inode = Enumerable.Range(0, 3).Select(_ => InodeOf($":{clientPort:X4}", $":{serverPort:X4}")).FirstOrDefault(static found => found is not null);
-        return inode is null ? null : pids.Any(pid => Holds(pid, $"socket:[{inode}]"));
+        string? Find() =>
+            Enumerable.Range(0, 3).Select(_ => InodeOf($":{clientPort:X4}", $":{serverPort:X4}")).FirstOrDefault(static found => found is not null);
+
+        if (Find() is not { } inode) return null;
+        if (pids.Any(pid => Holds(pid, $"socket:[{inode}]"))) return true;
+        // One of the processes may have closed the socket during the search.
+        return Find() is null ? null : false;
     }
 
     private static string? InodeOf(string client, string server) =>
