@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Isolation;
 using Patroni.Raft.Postgres.Processes;
 
@@ -15,6 +17,7 @@ internal sealed record SandboxDirectory(string Path, NodeAccount Account)
     // The guard's socket is 81 bytes below the parent, and a socket path has at most 107 bytes.
     private const int LongestParent = 26;
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    private static readonly TimeSpan InitdbLimit = TimeSpan.FromSeconds(20);
 
     public static IReadOnlyList<string> NodeNames { get; } = ["node1", "node2", "node3"];
 
@@ -85,10 +88,17 @@ internal sealed record SandboxDirectory(string Path, NodeAccount Account)
     /// <summary>Kills the command and the nodes, and deletes their files.</summary>
     public void RemoveCluster()
     {
-        // First, so that no process reports the death of another one.
-        _ = new MarkedProcesses(FirstMark, (uint)NodeNames.Count + 1).Freeze();
-        foreach (string node in NodeNames) Crash(node);
+        MarkedProcesses nodes = new(FirstMark + 1, (uint)NodeNames.Count);
+        var watch = Stopwatch.StartNew();
+        // The command first, so that it does not report the death of the nodes.
         CommandProcesses.Kill();
+        // initdb may finish, because it has files in /dev/shm that cannot always be traced to a process.
+        while (nodes.Freeze().Any(static pid => DurableFile.TryRead($"/proc/{pid}/comm") == "initdb\n") && watch.Elapsed < InitdbLimit)
+        {
+            nodes.Thaw();
+            Thread.Sleep(200);
+        }
+        foreach (string node in NodeNames) Crash(node);
         Account.Act(() =>
         {
             foreach (string node in NodeNames) Delete(Of(node));
