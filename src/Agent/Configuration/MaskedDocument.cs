@@ -50,7 +50,7 @@ public static partial class MaskedDocument
     [GeneratedRegex("(?:^|[_.-])(?:password|passwd|passphrase|secret|token|key|apikey)$", RegexOptions.IgnoreCase)]
     private static partial Regex SecretName();
 
-    [GeneratedRegex("""([\w-]*(?:password|passwd|secret|token)[\w-]*=)(?:'[^']*'|"[^"]*"|[^\s'"]+)""", RegexOptions.IgnoreCase)]
+    [GeneratedRegex("""([\w-]*(?:password|passwd|secret|token)[\w-]*=)(?:'[^']*'|"[^"]*"|[^\s'"]|['"](?=\S))+""", RegexOptions.IgnoreCase)]
     private static partial Regex Assigned();
 
     [GeneratedRegex("(://[^/@:\\s]*:)[^/@\\s]+(?=@)")]

@@ -25,8 +25,8 @@ public static class NodeChecklist
             yield return Of("file-mode", "other users cannot read the configuration file", Warning,
                 (File.GetUnixFileMode(node.Source) & ForOthers) == 0 ? null : $"other users can read or change {node.Source}; set its mode to 0600");
         }
-        foreach (string directory in new[] { node.Raft.DataDirectory, node.Postgresql?.DataDirectory }.OfType<string>().Where(Directory.Exists))
-            yield return OfStorage(directory);
+        IEnumerable<string> directories = new[] { node.Raft.DataDirectory, node.Postgresql?.DataDirectory }.OfType<string>().Where(Directory.Exists);
+        foreach (Finding finding in directories.Select(OfStorage).Distinct()) yield return finding;
     }
 
     /// <summary>Checks the settings of a running PostgreSQL.</summary>
@@ -42,7 +42,7 @@ public static class NodeChecklist
         yield return Of("backups", "WAL archiving is on", Warning,
             IsOn("archive_mode") ? null : "WAL archiving is off, and replicas are no backup; see docs/backup.md");
         yield return Of("postgres-tls", "PostgreSQL offers TLS", Warning,
-            IsOn("ssl") ? null : "PostgreSQL has ssl = off, so queries and replication are not encrypted");
+            IsOn("ssl") ? null : "PostgreSQL has ssl = off, so queries and replication are not encrypted; set ssl, ssl_cert_file and ssl_key_file");
         yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
             server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"
             : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"

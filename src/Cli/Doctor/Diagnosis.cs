@@ -27,16 +27,17 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                         : null)),
             ];
             DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(state.Config ?? SettingMap.Empty));
-            return new([.. ClusterChecklist.Run(view, members, settings), .. await InspectAsync(new(client.Api), members, cancellation)], members);
+            return new([.. ClusterChecklist.Run(view, members, settings), .. await InspectAsync(client, members, cancellation)], members);
         }
         catch (CliException error)
         {
-            return new([new("cluster", Failed, error.Message.ReplaceLineEndings(" "))], []);
+            return new([new("cluster", Failed, error.Message.ReplaceLineEndings(" ") + " To ask another member, add -d http://HOST:PORT.")], []);
         }
     }
 
-    private static async Task<List<Finding>> InspectAsync(Inspector inspector, NodeAddresses[] members, CancellationToken cancellation)
+    private static async Task<List<Finding>> InspectAsync(SignedClient client, NodeAddresses[] members, CancellationToken cancellation)
     {
+        var inspector = new Inspector(client.Api);
         Inspected[] answers = await Task.WhenAll(members.Select(member => inspector.InspectAsync(MemberChecks.Api(member),
             new([.. MemberChecks.TargetsOf(member, members).Select(static port => port.Address)], Full: true), cancellation)));
         // A node that is down gets one line, and not one for each port and each other node.
@@ -45,7 +46,15 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
         List<Finding> findings = [];
         foreach ((NodeAddresses member, Inspected answer) in members.Zip(answers))
         {
-            findings.Add(Of("agent", "the agent responds", Failed, answer.Report is null ? answer.Failure : null) with { Node = member.Name });
+            string? problem = answer switch
+            {
+                { Report: not null } => null,
+                { Status: 401 } when client.Found.RaftPassword is not null => "the agent has another raft.password, or belongs to another cluster. "
+                    + "If 'init' was run there again, stop that agent at once, because it is a second primary",
+                { Status: 0 } => $"{answer.Failure} If the node has lost its disk, run 'patroni-raft join --replace' there.",
+                _ => answer.Failure,
+            };
+            findings.Add(Of("agent", "the agent responds", Failed, problem) with { Node = member.Name });
             if (answer.Report is not { } report) continue;
             findings.AddRange(MemberChecks.OfProbes(member.Name, MemberChecks.TargetsOf(member, alive), report.Unreachable));
             findings.AddRange(report.Findings.Select(finding => finding with { Node = member.Name }));

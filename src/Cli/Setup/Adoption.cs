@@ -34,6 +34,9 @@ internal sealed class Adoption
             : $"{PostmasterPidFile.Read(data)?.Port}" != instance.Always["port"] ? $"its data directory {data} is not on this machine, or is not readable"
             : ExistingServer.IsManaged(data)
                 ? $"Patroni or an agent manages it. See docs/migration.md. If that is over, delete patroni.dynamic.json in {data}"
+            : instance.Settings.GetValueOrDefault("synchronous_standby_names") is { Length: > 0 }
+                ? "it has synchronous_standby_names, so a promoted clone would wait for standbys outside the cluster. "
+                    + "Clear that parameter, and turn on synchronous_mode when the other nodes have joined"
             : !instance.Notes.IsEmpty ? instance.Notes[0]
             : rules != Path.Combine(Path.GetDirectoryName(instance.Always["config_file"])!, "pg_hba.conf")
                 ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/manual-setup.md"

@@ -59,7 +59,8 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
             if (!Path.Exists(log)) Verbs.GenerateOptions.WriteNew(log, "");
             user.Own(log);
             await user.DoAsync(() => Task.Run(() => HostProgram.Start(Self("run", file), log, user.Variables), cancellation));
-            terminal.Error.WriteLine($"Warning: The agent runs in the background and logs to {log}. Nothing restarts it after a crash or a reboot, "
+            terminal.Error.WriteLine($"Warning: The agent runs in the background as process {ProcessId()}, and logs to {log}. SIGTERM stops it. "
+                + "Nothing restarts it after a crash or a reboot, "
                 + $"because that needs systemd, root and a file in {ConfigurationDirectory}. Have a service manager run '{StartCommand}'.");
         }
     }
@@ -112,9 +113,13 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
             }
             await patience.PauseAsync(
                 status?.Raft?.Note ?? job ?? (status?.Raft?.Reason is { Length: > 0 } reason ? reason : answer is null ? failure : "the agent is starting"),
-                $"The agent keeps trying. See {(Unit is { } unit ? $"'journalctl -u {unit}'" : LogFileOf(node))}.", cancellation);
+                $"The agent keeps trying. See {(Unit is { } unit ? $"'journalctl -u {unit}'" : LogFileOf(node))}."
+                    + (status?.Raft?.Peers == 2 ? TwoVotersAdvice(node) : ""), cancellation);
         }
     }
+
+    private static string TwoVotersAdvice(NodeConfiguration node) => $" {node.Name} is one of two voters, so stopping its agent stops all writes. "
+        + $"To give this node up, first run 'patroni-raft raft remove {node.Name}' on the other node.";
 
     private static bool IsReady(StatusResponse status, bool mustStream) => status.Raft is { Leader.Value: not null, Removed: not true } raft
         && (raft.Witness == true || (status is { State: "running", ClusterUnlocked: not true }

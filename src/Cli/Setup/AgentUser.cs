@@ -41,7 +41,7 @@ internal sealed class AgentUser
     /// <summary>Creates a directory and its missing parents for the agent. An existing directory is taken only if it is empty.</summary>
     public void CreateDirectory(string path)
     {
-        if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path).Any()) return;
+        if (Directory.Exists(path) && !Machine.IsEmpty(path)) return;
         CreateMissing(path);
         Own(path);
     }

@@ -1,3 +1,4 @@
+using System.Net;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
@@ -59,17 +60,26 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
     /// <summary>Checks everything, then creates the node. Returns whether an adopted server must restart.</summary>
     private async Task<bool> PrepareAsync(CancellationToken cancellation)
     {
+        Machine.RefuseVariables();
         using var draft = new Draft(file, machine.User);
         string address = await AddressAsync(cancellation);
-        int port = machine.Choices.Port ?? NodePlan.DefaultPort;
+        int port = machine.Choices.Port ?? NodePlan.DefaultPort, raftPort = machine.Choices.RaftPort ?? NodePlan.DefaultRaftPort;
+        Task<IPAddress?> calling = FormerMembership.FindCallerAsync(address, raftPort, cancellation);
         ExistingServer? existing = await machine.FindExistingAsync(port, cancellation);
         bool adopts = request.Adopts || (existing is { IsUnused: false } && !machine.Choices.StopsExisting && machine.CanAsk
             && terminal.Confirm($"The {existing} uses port {port}. Adopt it as the primary of the new cluster?"));
         Adoption? adoption = adopts ? await Adoption.ReadAsync(machine, request.Dsn, cancellation) : null;
         ExistingServer? inTheWay = adopts ? null : machine.AllowStop(existing, port, "--adopt to make it the primary, ");
         Installation? postgres = adopts ? null : await machine.FindPostgresAsync(null, cancellation);
-        NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, NodePlan.DefaultRaftPort);
+        NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
         if (adoption is not null) plan = plan with { Postgres = adoption.Plan };
+
+        if (await calling is { } caller)
+        {
+            throw new CliException($"A Raft group at {caller} is calling {plan.At(raftPort)}, so this machine is still a member of a cluster. "
+                + "'init' would create a second, empty primary. To rejoin, run 'patroni-raft join --replace TOKEN'. "
+                + "To leave that cluster, run 'patroni-raft raft remove' there first.");
+        }
 
         // An interrupted run may have used its secrets already, for the roles of an adopted server.
         SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
@@ -126,6 +136,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
             return;
         }
         terminal.Output.WriteLine("\nThe cluster needs three nodes to survive a failure. Within one hour, run this on two more machines.\n"
+            + (machine.Choices.File is null ? "" : "Add --file for a configuration outside /etc/patroni-raft. ")
             + $"On a third machine without PostgreSQL, add --witness.\n\n  sudo patroni-raft join {token}\n");
     }
 }

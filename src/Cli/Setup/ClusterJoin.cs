@@ -39,7 +39,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         {
             RequireSameNode(file, node, token);
             isReplaced = request.Replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
-            if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.");
+            if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.{(request.Replaces ? " It is a working member, so nothing was replaced." : "")}");
         }
         if (machine.Choices.Start != StartMode.Service)
         {
@@ -59,6 +59,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
 
     private async Task PrepareAsync(string file, JoinToken token, CancellationToken cancellation)
     {
+        Machine.RefuseVariables();
         using var draft = new Draft(file, machine.User);
         // The draft of an interrupted init holds secrets in JSON, and is no claim.
         string claim = draft.Text.Length > 0 && draft.Text.All(char.IsAsciiHexDigit) ? draft.Text : JoinToken.NewSecret();
@@ -119,7 +120,9 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
 
     private async Task<JoinToken?> ReadTokenAsync(CancellationToken cancellation)
     {
-        string? text = request.Token == "-" ? await terminal.Input.ReadToEndAsync(cancellation) : request.Token;
+        string? text = request.Token != "-" ? request.Token
+            : Console.IsInputRedirected ? await terminal.Input.ReadToEndAsync(cancellation)
+            : terminal.PromptHidden("Token");
         if (machine.Choices.TokenFile is { } path && !Path.Exists(machine.Choices.File))
         {
             for (var patience = new Patience(TokenFileLimit, terminal); DurableFile.LengthOf(path) == 0;)
@@ -136,8 +139,9 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         IReadOnlyList<string> files = machine.Choices.File is { } given ? [given] : new LocalNodes(AgentService.ConfigurationDirectory, "/proc").Files();
         return (request.Replaces || machine.Choices.TokenFile is not null) && files is [var only] && Path.Exists(only)
             ? only
-            : throw new CliException("Missing argument 'TOKEN'. Run 'patroni-raft token' on a member."
-                + (request.Replaces && files.Count > 1 ? " Or name this node's configuration with --file." : ""), 2);
+            : throw new CliException("Missing argument 'TOKEN'. Run 'patroni-raft token' on a member." + (!request.Replaces ? ""
+                : files.Count > 1 ? " Or name this node's configuration with --file."
+                : $" The token is needed because no configuration was found at {machine.Choices.File ?? AgentService.ConfigurationDirectory}."), 2);
     }
 
     private static int? PortOf(string? address) => Endpoint.TryParse(address, out _, out int? port) ? port : null;

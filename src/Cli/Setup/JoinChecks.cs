@@ -81,8 +81,9 @@ internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadO
         {
             if (answer.Report is { } report) findings.AddRange(MemberChecks.OfProbes(member.Name, MemberChecks.TargetsOf(member, [self]), report.Unreachable));
             // The Raft leader adds no voter while another voter is silent. A non-voter does not matter for that.
-            else findings.Add(new(MemberChecks.Ports, member.Voter ? Failed : Warning, $"{answer.Failure} If {member.Name} is lost, take its place with "
-                + $"--replace --name {member.Name}, or run 'patroni-raft raft remove {member.Name}' on a member.", member.Name));
+            else findings.Add(new(MemberChecks.Ports, member.Voter ? Failed : Warning, $"{answer.Failure} Only if 'patroni-raft raft status' on a member "
+                + $"shows that {member.Name} is down, and it is lost for good, take its place with "
+                + $"--replace --name {member.Name}, or remove it.", member.Name));
         }
         IEnumerable<NodePort> needed = outward.Where(port => members.Any(member => member.Name == port.Node && member.Voter)
             || answers.Any(answer => answer.Report?.Name == port.Node));

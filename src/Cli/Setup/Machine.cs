@@ -13,6 +13,8 @@ namespace Patroni.Raft.Cli.Setup;
 /// <summary>The machine that becomes a node: completes the operator's choices with what it finds, and asks where it finds several answers.</summary>
 internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
 {
+    private const string LostAndFound = "lost+found";
+
     private static readonly Dictionary<string, string> OptionOfKey = new()
     {
         ["name"] = "--name",
@@ -39,6 +41,18 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         ? choices.File ?? $"{AgentService.ConfigurationDirectory}/{scope}.yml"
         : throw new CliException($"'{scope}' cannot be used as the name of the cluster. Use up to 50 letters, digits, '-', '_' and '.'.", 2);
 
+    /// <summary>An agent that inherits PATRONI_* variables would use other directories and passwords than the checked ones.</summary>
+    /// <exception cref="CliException">A variable sets more than the log or the tags.</exception>
+    public static void RefuseVariables()
+    {
+        foreach ((string name, string value) in ConfigurationRequest.ProcessEnvironment())
+        {
+            SettingMap settings = EnvironmentVariables.Read(new Dictionary<string, string> { [name] = value }, [], []);
+            if (name == "PATRONI_CONFIGURATION" || !settings.Without("log").Without("tags").Entries.IsEmpty)
+                throw new CliException($"The variable {name} would override the new configuration file. Unset it, and use this command's options.", 2);
+        }
+    }
+
     /// <summary>Asks the operator to choose, unless there is only one answer.</summary>
     /// <exception cref="CliException">There is no terminal to ask on.</exception>
     public string Choose(string situation, string option, IReadOnlyList<string> answers)
@@ -52,6 +66,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
             string typed = terminal.Prompt("Choose one", "1").Trim();
             if (answers.Contains(typed)) return typed;
             if (int.TryParse(typed, out int number) && number >= 1 && number <= answers.Count) return answers[number - 1];
+            terminal.Output.WriteLine($"Enter a number from 1 to {answers.Count}.");
         }
     }
 
@@ -62,7 +77,10 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     public async Task<Installation> FindPostgresAsync(int? major, CancellationToken cancellation)
     {
         if (choices.BinDirectory is { } given)
-            return await Installation.ReadAsync(given, cancellation) ?? throw new CliException($"--bin-dir: {given} has no program 'postgres' that runs.", 2);
+        {
+            return await Installation.ReadAsync(given, cancellation)
+                ?? throw new CliException($"--bin-dir: {given}/postgres cannot be run. Name a directory such as /usr/lib/postgresql/17/bin.", 2);
+        }
         IReadOnlyList<Installation> all = await Installation.FindAsync(cancellation);
         Installation[] suitable = [.. all.Where(one => one.Major == (major ?? one.Major)).DistinctBy(static one => (one.Major, one.Minor))];
         if (suitable.Length == 0)
@@ -85,6 +103,8 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         if (postgres is null) return plan;
         // Debian's own cluster is VERSION/main.
         string data = choices.DataDirectory ?? (beside is null ? $"{User.Home ?? "/var/lib/postgresql"}/{postgres.Major}/{scope}-ha" : $"{beside}-data");
+        if (Directory.Exists(Path.Combine(data, LostAndFound)))
+            throw new CliException($"{data} contains {LostAndFound}, and PostgreSQL refuses a mount point. Use --data-dir {data}/data.", 2);
         port = choices.Port ?? port;
         return plan with { Postgres = new(port, postgres.BinDirectory, data, await SocketDirectoryAsync(port, data)) };
     }
@@ -176,8 +196,9 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         return node;
     }
 
-    public static bool IsEmpty(string directory) =>
-        !Path.Exists(directory) || (Directory.Exists(directory) && !Directory.EnumerateFileSystemEntries(directory).Any());
+    /// <summary>Whether a directory is missing, empty, or the root of a new file system.</summary>
+    public static bool IsEmpty(string directory) => !Path.Exists(directory)
+        || (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).All(static entry => Path.GetFileName(entry) == LostAndFound));
 
     [GeneratedRegex(@"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,49}\z")]
     private static partial Regex PlainName();

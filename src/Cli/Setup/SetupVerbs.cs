@@ -79,6 +79,8 @@ internal static class SetupVerbs
             string token = await TokenIssuer.IssueAsync(cluster, time, count, isPatient: path is not null, terminal, stop);
             if (path is null) terminal.Output.WriteLine(token);
             else TokenIssuer.Write(path, token);
+            if (path is null && terminal.IsInteractive)
+                terminal.Error.WriteLine($"Run 'sudo patroni-raft join TOKEN' on the new machine. Uses: {count}. Valid until {DateTime.UtcNow + time:u}.");
             return 0;
         });
         return command;

@@ -51,9 +51,13 @@ public sealed class JoinRefusalTests
         await File.WriteAllTextAsync(precious, "data");
         await cluster.RefusedAsync("is not a copy of this cluster's data", join);
         await cluster.RefusedAsync("is not empty", ["init", "other", .. second.Options]);
+        Printed redirected = await Product.RunProgramAsync(cluster.Root, "env",
+            [$"PATRONI_POSTGRESQL_DATA_DIR={second.Data}", .. Product.Executable, "init", "other", "--no-start", .. cluster["n5"].Options]);
+        Assert.Contains("PATRONI_POSTGRESQL_DATA_DIR would override", redirected.Error, StringComparison.Ordinal);
         Assert.Equal([precious], Directory.GetFiles(cluster.Root, "*", SearchOption.AllDirectories).Where(path => path.Contains("/n2", StringComparison.Ordinal)));
 
         File.Delete(precious);
+        Directory.CreateDirectory(Path.Combine(second.RaftDirectory, "lost+found"));
         await cluster.MustAsync([.. join, "--ignore", "ports", "--no-start"]);
         string brief = await cluster.TokenAsync(first, "--ttl", "1s");
         await Wait.UntilAsync("the token to expire", async () =>

@@ -38,6 +38,14 @@ public sealed class ReplaceAndAdoptTests
         await LoseDiskAsync(first);
         File.Delete(first.File);
         await cluster.RefusedAsync("--replace", ["join", token, .. first.Options]);
+        // On a busy machine, the leader's call can come too late for init. An attempt without a start is then undone.
+        await Wait.UntilAsync("init to notice the old cluster", async () =>
+        {
+            Printed init = await cluster.TryAsync(["init", "main", "--no-start", .. first.Options]);
+            if (init.ExitCode == 0) Directory.Delete(first.RaftDirectory, recursive: true);
+            File.Delete(first.File);
+            return init.Error.Contains("still a member", StringComparison.Ordinal);
+        });
         await cluster.MustAsync(["join", "--replace", token, .. first.Options]);
         await RequireHealthyAsync(cluster, first);
     });
@@ -63,7 +71,11 @@ public sealed class ReplaceAndAdoptTests
         int? postmaster = ProcessControl.PostmasterOf(first.Data);
 
         await cluster.RefusedAsync("--adopt", ["init", "main", .. first.Options]);
-        Printed adopted = await cluster.MustAsync(["init", "main", "--adopt", "--dsn", dsn, .. first.WitnessOptions]);
+        string[] adopt = ["init", "main", "--adopt", "--dsn", dsn, .. first.WitnessOptions];
+        await SetStandbysAsync(dsn, "outsider");
+        await cluster.RefusedAsync("synchronous_standby_names", adopt);
+        await SetStandbysAsync(dsn, "");
+        Printed adopted = await cluster.MustAsync(adopt);
         Assert.Equal(postmaster, ProcessControl.PostmasterOf(first.Data));
         Assert.Equal(200, (await first.GetAsync("/primary")).Status);
         Assert.Equal("1", await first.SqlAsync("SELECT 1", "Username=replicator;Password=theirs"));
@@ -75,6 +87,13 @@ public sealed class ReplaceAndAdoptTests
         Assert.Equal("7 7MB on", await second.SqlAsync("SELECT concat_ws(' ', id, current_setting('work_mem'), current_setting('wal_log_hints')) FROM t"));
         Assert.Null((await second.GetAsync("/patroni")).Json!["raft"]!["problems"]);
     });
+
+    private static async Task SetStandbysAsync(string dsn, string names)
+    {
+        string psql = $"{Product.PostgresBinaries}/psql";
+        await Shell.MustAsync(psql, dsn, "-c", $"ALTER SYSTEM SET synchronous_standby_names = '{names}'", "-c", "SELECT pg_reload_conf()");
+        await Wait.UntilAsync("the reload", async () => (await Shell.MustAsync(psql, dsn, "-Atc", "SHOW synchronous_standby_names")).Trim() == names);
+    }
 
     private static async Task LoseDiskAsync(SetupNode node)
     {
