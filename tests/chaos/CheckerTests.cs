@@ -47,7 +47,9 @@ public sealed class CheckerTests
     {
         History history = Sound() with
         {
-            Appends = [.. Sound().Appends, Acked(15, 5, 65, 66, First)], Thaws = [new("node1", new(55, thawEnd))], IsAsynchronous = isAsynchronous,
+            Appends = [.. Sound().Appends, Acked(15, 5, 65, 66, First)],
+            Thaws = [new("node1", new(55, thawEnd))],
+            IsAsynchronous = isAsynchronous,
         };
         MustFind(history, isSplitBrain ? [AnomalyKind.Lost, AnomalyKind.DoublePrimary] : [AnomalyKind.Lost]);
     }

@@ -75,10 +75,11 @@ public sealed class CleanupTests : IDisposable
         public async Task IsGoneAsync()
         {
             await Wait.UntilAsync("the removal of the directory", () => !Directory.Exists(Root));
-            await Wait.UntilAsync("the end of all processes",
-                () => ProcessControl.Where(id => Processes.TryGetValue(id, out string? start) && Status(id) is var status && status[19] == start && status[0] != "Z") is []);
+            await Wait.UntilAsync("the end of all processes", () => ProcessControl.Where(IsLeft) is []);
             Assert.Empty(Segments.Intersect(SegmentIds()));
         }
+
+        private bool IsLeft(int id) => Processes.TryGetValue(id, out string? start) && Status(id) is [not "Z", ..] status && status[19] == start;
 
         // The state is at 0, the parent at 1 and the start time at 19.
         private static string[] Status(int id) => Words(File.ReadAllText($"/proc/{id}/stat").Split(')')[^1]);
