@@ -50,7 +50,7 @@ internal sealed partial class Redactor
     }
 
     [GeneratedRegex("""
-        (password|passwd|passphrase|secret|token|apikey|[_.-]key|command|conninfo|headers|callbacks|dsn|endpoint)$
+        (password|passwd|passphrase|secret|token|apikey|[_.-]key|[_.-]pass|command|conninfo|headers|callbacks|dsn|endpoint)$
         | ^(post_bootstrap|post_init|post_upgrade|pre_promote|before_stop)$ | ^(?!patroni).+\.
         """, RegexOptions.IgnoreCase | RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex SecretKey();

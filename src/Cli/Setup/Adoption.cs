@@ -1,5 +1,7 @@
+using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
+using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
@@ -10,7 +12,7 @@ using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
 namespace Patroni.Raft.Cli.Setup;
 
 /// <summary>The running primary that <c>init --adopt</c> takes over. Its settings and its pg_hba rules are kept.</summary>
-internal sealed class Adoption
+internal sealed partial class Adoption
 {
     private readonly ClientTarget target;
     private readonly RunningInstance instance;
@@ -30,10 +32,16 @@ internal sealed class Adoption
         (RunningInstance? instance, problem) = await machine.User.RunAsync(() => RunningInstance.ReadAsync(target, cancellation));
         if (instance is null) throw new CliException($"--adopt needs a running PostgreSQL, but {problem}. Start the server, or use --port or --dsn.");
         string data = instance.Always["data_directory"], rules = instance.Always["hba_file"];
+        string lease = await machine.User.RunAsync(() => Task.FromResult(new GuardFiles(data).Lease));
         string? refusal = instance.InRecovery ? "it is a standby. Run 'init --adopt' on the primary"
             : $"{PostmasterPidFile.Read(data)?.Port}" != instance.Always["port"] ? $"its data directory {data} is not on this machine, or is not readable"
             : ExistingServer.IsManaged(data)
                 ? $"Patroni or an agent manages it. See docs/migration.md. If that is over, delete patroni.dynamic.json in {data}"
+            : Path.GetDirectoryName(rules) != data && instance.PgHba.FirstOrDefault(IncludedFile().IsMatch) is { } including
+                ? $"the line '{including}' of {rules} names a file that the other nodes would lack. Put the file's content into the rules"
+            : File.Exists(lease)
+                ? $"an earlier agent has left a lease for {data}, and a new agent would kill the server when it finds the lease expired. "
+                    + $"If that agent and its guard are gone, delete {Path.GetDirectoryName(lease)}"
             : instance.Settings.GetValueOrDefault("synchronous_standby_names") is { Length: > 0 }
                 ? "it has synchronous_standby_names, so a promoted clone would wait for standbys outside the cluster. "
                     + "Clear that parameter, and turn on synchronous_mode when the other nodes have joined"
@@ -95,4 +103,7 @@ internal sealed class Adoption
             || (host == "localhost" && plan.Address == "127.0.0.1"));
         return string.Join(',', (covers ? hosts : [.. hosts, plan.Address]).Select(static host => host.Contains(':') ? $"[{host}]" : host));
     }
+
+    [GeneratedRegex(@"^(include|include_dir)\s|^[^#]*[\s,]@\S")]
+    private static partial Regex IncludedFile();
 }

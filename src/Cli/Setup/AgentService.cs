@@ -136,8 +136,21 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
     }
 
     private int? ProcessId() => Directory.EnumerateDirectories("/proc").Select(Path.GetFileName).Where(static name => name!.All(char.IsAsciiDigit))
-        .Where(id => DurableFile.TryRead($"/proc/{id}/cmdline")?.Split('\0') is [.., "run" or "witness", var path, ""] && path == file)
+        .Where(id => DurableFile.TryRead($"/proc/{id}/cmdline")?.Split('\0') is [.., "run" or "witness", var path, ""]
+            && (path == file || (!Path.IsPathRooted(path) && WorkingDirectoryOf(id!) is { } start && Path.GetFullPath(path, start) == file)))
         .Select(static id => (int?)int.Parse(id!)).FirstOrDefault();
+
+    private static string? WorkingDirectoryOf(string process)
+    {
+        try
+        {
+            return new DirectoryInfo($"/proc/{process}/cwd").LinkTarget;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
 
     private static async Task<int> RestartsAsync(string unit, CancellationToken cancellation) =>
         int.TryParse(await SystemctlAsync(["show", "--property=NRestarts", "--value", unit], CommandLimit, cancellation), out int count) ? count : 0;

@@ -51,8 +51,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
             + $"The console is at {node.RestApi.Url}/ui/.");
         if (needsRestart || status.PendingRestart == true)
         {
-            terminal.Output.WriteLine($"PostgreSQL must restart before other nodes join. When that is convenient, run: "
-                + $"sudo patroni-raft restart {node.Scope} {node.Name}");
+            terminal.Output.WriteLine((needsRestart ? "PostgreSQL must restart before other nodes join." : "Some settings take effect at the next restart.")
+                + $" When that is convenient, run: sudo patroni-raft restart {node.Scope} {node.Name}");
         }
         if (isNew || status.Raft!.Peers < 3 || choices.TokenFile is not null) await InviteAsync(node, cancellation);
     }

@@ -51,7 +51,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         }
         await service.StartAsync(node, cancellation);
         if (isReplaced && !replacement.JoinsByItself) await replacement.AddAsync(cancellation);
-        StatusResponse status = await service.WaitUntilReadyAsync(node, mustStream: (isNew || isReplaced) && !node.Tags.NoStream, cancellation);
+        StatusResponse status = await service.WaitUntilReadyAsync(node, mustStream: !node.Tags.NoStream, cancellation);
         terminal.Output.WriteLine($"{node.Name} is running as {(node.IsWitness ? "witness" : status.Role)} of the cluster {node.Scope}.");
         using SignedClient client = SignedClient.Of(node);
         foreach (string warning in (await client.Cluster.ReadAsync(cancellation)).Warnings) terminal.Error.WriteLine("Warning: " + warning);

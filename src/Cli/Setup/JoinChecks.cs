@@ -76,6 +76,8 @@ internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadO
         Task<IReadOnlyDictionary<string, string>> own = ReachProbe.FailuresAsync(outward.Select(static port => port.Address), cancellation);
         Inspected[] answers = await Task.WhenAll(members.Select(member => inspector.InspectAsync(
             MemberChecks.Api(member), new([.. MemberChecks.TargetsOf(member, [self]).Select(static port => port.Address)]), cancellation)));
+        // Another machine has spent the last use of the token meanwhile.
+        if (Array.Find(answers, static answer => answer.Status == 403) is { } refused) throw new CliException(refused.Failure);
         List<Finding> findings = [];
         foreach ((NodeAddresses member, Inspected answer) in members.Zip(answers))
         {

@@ -55,9 +55,10 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         // Without a quorum the removal would fail, and this node's log may be needed to regain one.
         await ReadGroupAsync(client.Api, new(SilenceLimit, terminal), cancellation);
         (Installation, ServerInventory)? installed = null;
-        if (node.Postgresql is { } local)
+        if (node.Postgresql is { } used) cluster.RequireUsable(used.DataDirectory);
+        // A node with intact data has run it before, and may have the only working copy.
+        if (node.Postgresql is { } local && Machine.IsEmpty(local.DataDirectory))
         {
-            cluster.RequireUsable(local.DataDirectory);
             string programs = Path.GetDirectoryName(AgentSettings.ForPostgres(node, DynamicConfiguration.Default).Binary("postgres")) ?? "";
             installed = (await Installation.ReadAsync(programs, cancellation)
                 ?? throw new CliException($"postgres cannot be run in {programs}. Install PostgreSQL, or correct postgresql.bin_dir."),
@@ -65,8 +66,16 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         }
 
         await service.StopAsync(cancellation);
-        await new JoinChecks(inspector, self, others).RequireAsync(installed, isPostgresPortHeld: !Machine.IsEmpty(node.Postgresql?.DataDirectory ?? ""),
-            ignored, terminal, cancellation);
+        try
+        {
+            await new JoinChecks(inspector, self, others).RequireAsync(installed, isPostgresPortHeld: installed is null, ignored, terminal, cancellation);
+        }
+        catch (CliException) when (own is not null)
+        {
+            // The node was only cut off, and its replica may serve clients.
+            await service.StartAsync(node, cancellation);
+            throw;
+        }
         await ClearAsync(lost, cancellation);
         await machine.PrepareAsync(node, null, cancellation);
         // With raft.partner_addrs, an empty directory would try to form a new group.
@@ -138,7 +147,8 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
             (Uri leader, _) = await ReadGroupAsync(client.Api, patience, cancellation);
             (ApiAnswer? answer, string failure) = await client.Api.TrySendAsync(leader, method, path, body, RequestLimit, cancellation);
             if (answer is { IsSuccess: true }) return;
-            await patience.PauseAsync(answer?.Body ?? failure, "Correct the cause, and repeat the command.", cancellation);
+            await patience.PauseAsync(answer?.Body ?? failure, "Run 'patroni-raft list' on a member for the next step. "
+                + "A lost leader is removed only after a failover, which a paused cluster does not make.", cancellation);
         }
     }
 }

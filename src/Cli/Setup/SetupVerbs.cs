@@ -32,6 +32,7 @@ internal static class SetupVerbs
             else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);
             if (choices is { Start: StartMode.None, TokenFile: not null })
                 throw new CliException("--token-file cannot be used with --no-start, because only a running agent issues tokens.", 2);
+            TokenIssuer.RequireReplaceable(choices.TokenFile);
             var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale));
             await new ClusterInit(new(choices, terminal), request).RunAsync(stop);
             return 0;
@@ -76,6 +77,7 @@ internal static class SetupVerbs
             if (count is < 1 or > IssuedToken.MostUses) throw new CliException($"--uses must be between 1 and {IssuedToken.MostUses}.", 2);
             using SignedClient cluster = client.OpenSigned(parsed);
             string? path = SetupOptions.FullPath(parsed.GetValue(file));
+            TokenIssuer.RequireReplaceable(path);
             string token = await TokenIssuer.IssueAsync(cluster, time, count, isPatient: path is not null, terminal, stop);
             if (path is null) terminal.Output.WriteLine(token);
             else TokenIssuer.Write(path, token);

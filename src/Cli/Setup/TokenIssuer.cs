@@ -41,6 +41,13 @@ internal static class TokenIssuer
         }
     }
 
+    /// <exception cref="CliException">The file has other content than an earlier token.</exception>
+    public static void RequireReplaceable(string? path)
+    {
+        if (path is not null && (Directory.Exists(path) || (DurableFile.LengthOf(path) > 0 && JoinToken.Parse(DurableFile.Tail(path, 4096)) is null)))
+            throw new CliException($"--token-file: {path} exists and is not a token file. Choose another path.", 2);
+    }
+
     /// <summary>Writes a token for another process, which never sees half of it.</summary>
     public static void Write(string path, string token) => DurableFile.Write(path, token + "\n");
 

@@ -18,6 +18,7 @@ public sealed class JoinRefusalTests
         string token = await cluster.TokenAsync(first, "--uses", "1");
         string[] join = ["join", token, .. second.Options];
 
+        await cluster.RefusedAsync("is not a token file", "token", "-c", first.File, "--token-file", first.File);
         await cluster.RefusedAsync("mistyped", ["join", token[..^5], .. second.Options]);
         await cluster.RefusedAsync("does not know this token", ["join", (JoinToken.Parse(token)! with { Secret = JoinToken.NewSecret() }).Format(), .. second.Options]);
         await cluster.RefusedAsync("does not belong to this cluster",

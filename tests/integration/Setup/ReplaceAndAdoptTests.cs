@@ -1,3 +1,4 @@
+using Patroni.Raft.Guard.Protocol;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -75,6 +76,11 @@ public sealed class ReplaceAndAdoptTests
         await SetStandbysAsync(dsn, "outsider");
         await cluster.RefusedAsync("synchronous_standby_names", adopt);
         await SetStandbysAsync(dsn, "");
+        var earlier = new GuardFiles(first.Data);
+        Assert.Null(earlier.Prepare());
+        await File.WriteAllTextAsync(earlier.Lease, "");
+        await cluster.RefusedAsync(earlier.Directory, adopt);
+        Directory.Delete(earlier.Directory, recursive: true);
         Printed adopted = await cluster.MustAsync(adopt);
         Assert.Equal(postmaster, ProcessControl.PostmasterOf(first.Data));
         Assert.Equal(200, (await first.GetAsync("/primary")).Status);
