@@ -10,13 +10,13 @@ namespace Patroni.Raft.Linux;
 public sealed partial record Account(string Name, uint Id, uint Group, string Home)
 {
     /// <summary>Looks a user up. Null if there is none.</summary>
-    public static unsafe Account? Find(string name) => GetPwNam(name) is var entry && entry is not null
-        ? new(name, entry->Uid, entry->Gid, Marshal.PtrToStringUTF8(entry->Home) ?? "/")
+    public static unsafe Account? Find(string name) => Libc.FindAccount(name) is var entry && entry is not null
+        ? new(name, entry->Uid, entry->Gid, Marshal.PtrToStringUTF8((nint)entry->Home) ?? "/")
         : null;
 
     /// <summary>Makes this user the owner of a path. A symbolic link is not followed.</summary>
     /// <exception cref="IOException">The kernel refuses.</exception>
-    public void Own(string path) => Check(LChown(path, Id, Group), $"give {path} to");
+    public void Own(string path) => Check(Libc.SetOwner(path, Id, Group), $"give {path} to");
 
     /// <summary>Runs work with this user's rights in all threads of a root process, and then returns to root.</summary>
     /// <exception cref="IOException">The process cannot change its user.</exception>
@@ -49,12 +49,6 @@ public sealed partial record Account(string Name, uint Id, uint Group, string Ho
         if (result != 0) throw new IOException($"cannot {action} the user {Name}: {Libc.Describe(Libc.LastError)}");
     }
 
-    [LibraryImport("libc", EntryPoint = "getpwnam", StringMarshalling = StringMarshalling.Utf8)]
-    private static unsafe partial PasswordEntry* GetPwNam(string name);
-
-    [LibraryImport("libc", EntryPoint = "lchown", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int LChown(string path, uint user, uint group);
-
     [LibraryImport("libc", EntryPoint = "initgroups", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
     private static partial int InitGroups(string name, uint group);
 
@@ -63,8 +57,4 @@ public sealed partial record Account(string Name, uint Id, uint Group, string Ho
 
     [LibraryImport("libc", EntryPoint = "setresgid", SetLastError = true)]
     private static partial int SetResGid(uint real, uint effective, uint saved);
-
-    /// <summary>The start of <c>struct passwd</c>.</summary>
-    [StructLayout(LayoutKind.Sequential)]
-    private readonly record struct PasswordEntry(nint Name, nint Password, uint Uid, uint Gid, nint Comment, nint Home);
 }

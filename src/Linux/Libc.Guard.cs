@@ -207,6 +207,9 @@ internal static unsafe partial class Libc
 
     internal static void RestoreDefault(int signal) => _ = SignalCore(signal, 0);
 
+    /// <summary>Installs a native function as the handler of a signal.</summary>
+    internal static void Handle(int signal, nint handler) => _ = SignalCore(signal, handler);
+
     /// <summary>Waits for any child to end and reaps it; its number, or 0 when there is none left to wait for.</summary>
     internal static int ReapAny(out ProcessExit exit)
     {

@@ -14,6 +14,7 @@ internal static unsafe partial class Libc
     {
         internal byte* Name, Password;
         internal uint Uid, Gid;
+        internal byte* Comment, Home;
     }
 
     [LibraryImport("libc", EntryPoint = "getpwnam", StringMarshalling = StringMarshalling.Utf8)]

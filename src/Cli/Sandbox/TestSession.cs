@@ -23,7 +23,9 @@ internal sealed class TestSession(TestOptions options, Terminal terminal)
         }
         if (Report.Failure is not { } failure) return;
 
-        Found([.. Report.Runs[^1].Faults.Select(static fault => fault.Fault)]);
+        // The command is repeated only while a fault is pending, so a replay needs that fault too.
+        RunResult failed = Report.Runs[^1];
+        Found([.. failed.Schedule.Take(failed.Faults.Count + (failure.IsInRepetition ? 1 : 0))]);
         if (!options.Shrinks) return;
         Say($"Run {Report.Runs.Count} failed: {failure.Message}");
         await Schedule.ShrinkAsync(Report.FailingSchedule!, async candidate =>

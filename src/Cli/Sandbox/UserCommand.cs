@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Patroni.Raft.Cli.Sandbox.Clients;
 using Patroni.Raft.Cli.Sandbox.Cluster;
 using Patroni.Raft.Cli.Sandbox.Reports;
+using Patroni.Raft.Linux;
 
 namespace Patroni.Raft.Cli.Sandbox;
 
@@ -68,6 +69,7 @@ internal sealed class UserCommand : IAsyncDisposable
 
     private async Task<Failure?> RunAsync()
     {
+        InheritedSignals.PassDefaultPipeSignal();
         // Through the shell's exec, because .NET would look for the program in its own directory and the working directory before PATH.
         var start = new ProcessStartInfo("/bin/sh", ["-c", "exec \"$0\" \"$@\"", .. options.Command]);
         foreach (string name in ClientVariables.Removed) start.Environment.Remove(name);
@@ -81,8 +83,11 @@ internal sealed class UserCommand : IAsyncDisposable
             if (process.ExitCode != 0)
             {
                 return new(Failure.CommandFailed, $"The command exited with code {process.ExitCode}" + (execution == 1 ? "."
-                    : $" in execution {execution}. If the command cannot run twice on the same database, use --once."));
+                    : $" in execution {execution}. If the command cannot run twice on the same database, use --once."))
+                { IsInRepetition = execution > 1 };
             }
+            if (options.WaitsForReady && !File.Exists(ReadyFile))
+                return new(Failure.CommandFailed, "The command ended without creating $SANDBOX_READY_FILE, which --wait-ready waits for.");
             if (options.Once || File.Exists(DoneFile)) return null;
             await Task.Delay(RepeatPause, ending.Token);
             if (File.Exists(DoneFile)) return null;

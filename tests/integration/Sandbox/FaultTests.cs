@@ -37,6 +37,16 @@ public sealed class FaultTests : IDisposable
         Assert.Empty(Directory.GetDirectories(project.Root, "patroni-sandbox-*"));
     }
 
+    [Fact]
+    public async Task Failure_of_a_repeated_command_is_replayed_with_the_pending_fault()
+    {
+        // The pipeline ends only if its writer gets SIGPIPE.
+        File.WriteAllText(Path.Combine(project.Root, "app.sh"), "while :; do echo; done 2>&- | head -1; psql -Xq -c 'CREATE TABLE once ()'");
+        await project.Start("patroni-raft sandbox --schedule switchover:10 --no-shrink --json report.json -- sh app.sh").EndsWithAsync(1);
+        Assert.Equal("command_failed", (string?)project.Report["runs"]![0]!["failure"]!["code"]);
+        Assert.Contains("--schedule switchover:10 ", (string?)project.Report["replay"], StringComparison.Ordinal);
+    }
+
     // During a cluster pause, the agent leaves a manually promoted standby running.
     [Fact]
     public async Task Second_primary_fails_the_run()

@@ -9,6 +9,9 @@ internal sealed record Failure(string Code, string Message)
 {
     public const string TwoPrimaries = "two_primaries", LostCommits = "lost_commits", InconsistentData = "inconsistent_data";
     public const string NoRecovery = "no_recovery", CommandFailed = "command_failed", CommandTimeout = "command_timeout";
+
+    /// <summary>Whether the command failed after an execution that had succeeded.</summary>
+    public bool IsInRepetition { get; init; }
 }
 
 /// <summary>What the built-in workload saw during one fault.</summary>
