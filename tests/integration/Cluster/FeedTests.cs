@@ -16,7 +16,7 @@ public sealed class FeedTests
 
     [Theory]
     [InlineData(17)]
-    [InlineData(18)]
+    [InlineData(19)]
     public async Task A_change_feed_goes_on_after_switchovers_and_after_a_kill(int major)
     {
         await using TestCluster cluster = Prepare(await OtherPostgres.BinariesAsync(major), ["feed"]);
