@@ -240,6 +240,27 @@ require_mkdocs() {
 # micromamba refuses a directory that a failed attempt left behind.
 install_mkdocs() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forge mkdocs=1.6 mkdocs-material=9; }
 
+# Sets COMPOSE to the command of Docker Compose, which is installed into DIR from conda-forge if it is missing. Fails without micromamba.
+find_compose() {
+  COMPOSE=(docker compose)
+  docker compose version >/dev/null 2>&1 && return
+  command -v micromamba >/dev/null || return
+  patiently install_compose "$1" >&2 || fail "micromamba could not install Docker Compose from conda-forge; its output is above"
+  COMPOSE=("$1/bin/docker-compose")
+}
+
+install_compose() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forge docker-compose; }
+
+# What the test hosts need on this machine: the network, SSH, and Ansible.
+require_host_tools() {
+  local missing=() pair
+  export PATH=$PATH:/usr/sbin:/sbin
+  for pair in ip:iproute2 ssh:openssh-client curl:curl ansible-playbook:ansible-core ansible-lint:ansible-lint; do
+    command -v "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
+  done
+  [ ${#missing[@]} = 0 ] || require_package "the tools for the test hosts" "${missing[@]}"
+}
+
 # PostgreSQL refuses to run as root: RUN_AS becomes the command prefix that drops to user postgres (empty for others).
 # Supplementary groups are reset to that user's, the environment is kept.
 choose_user() {
