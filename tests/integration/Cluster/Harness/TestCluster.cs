@@ -24,7 +24,7 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
             bootstrap["dcs"] = JsonNode.Parse(dynamic);
         }
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, $"node{i}", false) { RaftProxy = options.RaftProxies ? new() : null });
-        if (options.Witness) Add(new(this, "witness1", true));
+        if (options.Witness) Add(new(this, "witness1", true) { RaftProxy = options.RaftProxies ? new() : null });
     }
 
     /// <summary>With what holders of the cluster's secret sign their requests.</summary>
