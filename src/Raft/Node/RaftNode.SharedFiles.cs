@@ -5,7 +5,7 @@ namespace Patroni.Raft.Raft.Node;
 /// <content>Lets the nodes of a group copy a file that is too large for the log, over their authenticated connections.</content>
 public sealed partial class RaftNode
 {
-    private const int ChunkBytes = 1 << 20;
+    private const int ChunkBytes = 1 << 20, ChunkAttempts = 3;
     private static readonly TimeSpan ChunkLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>The path of the file that this node offers under a number, or null.</summary>
@@ -15,7 +15,7 @@ public sealed partial class RaftNode
     /// <exception cref="IOException">The node does not answer, or does not offer the file.</exception>
     public async Task CopySharedFileAsync(string address, long number, Stream target, CancellationToken cancellation)
     {
-        for (long offset = 0; ;)
+        for (long offset = 0, failures = 0; ;)
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
             limit.CancelAfter(ChunkLimit);
@@ -28,6 +28,11 @@ public sealed partial class RaftNode
             {
                 throw new IOException($"{address} did not answer within {ChunkLimit.TotalSeconds:0} s");
             }
+            catch (IOException) when (++failures < ChunkAttempts)
+            {
+                // A kept connection may have been closed since its last use. The next request opens a new one.
+                continue;
+            }
             catch (IOException error)
             {
                 throw new IOException($"the copy from {address} failed: {ErrorText.Of(error)}", error);
@@ -35,7 +40,7 @@ public sealed partial class RaftNode
             if (answer is not [1, ..]) throw new IOException($"{address} does not offer the file");
             if (answer.Length == 1) return;
             await target.WriteAsync(answer.AsMemory(1), cancellation);
-            offset += answer.Length - 1;
+            (offset, failures) = (offset + answer.Length - 1, 0);
         }
     }
 
