@@ -16,6 +16,8 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10), AnswerLimit = TimeSpan.FromSeconds(2);
     // Of two voters either takes the quorum with it, and with that the primary: a process that ends soon after its start must not become the second.
     private static readonly TimeSpan SecondVoterWatched = TimeSpan.FromSeconds(4), LookPause = TimeSpan.FromMilliseconds(400);
+    // `join` has checked the machine and its configuration before it started the agent.
+    private static readonly TimeSpan CheckedVoterWatched = TimeSpan.FromMilliseconds(800);
     private readonly SemaphoreSlim admitting = new(1, 1);
 
     /// <summary>Waits until the applied state was current once; false when that will not be any more.</summary>
@@ -127,7 +129,11 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
             EndPoint address = RaftAddress.Parse(applicant.Peer.RaftAddress);
             RaftPeer there = await raft.GetPeerAsync(address, cancellation);
             if (AdmissionRules.OfAnswer(applicant, there.Metadata.GetValueOrDefault("name")) is { } other) return other;
-            if (voters.Length == 1 && !applicant.Peer.IsNonVoter) await WatchAsync(address, cancellation);
+            if (voters.Length == 1 && !applicant.Peer.IsNonVoter)
+            {
+                bool isChecked = state.Events.Any(record => record.Event is JoinTokenUsed used && used.Node == applicant.Peer.Name);
+                await WatchAsync(address, isChecked ? CheckedVoterWatched : SecondVoterWatched, cancellation);
+            }
             MembershipChange change = applicant.Peer.IsNonVoter
                 ? await raft.AddNonVoterAsync(address, () => RecordVoteAsync(applicant.Peer, cancellation), cancellation)
                 : await raft.AddMemberAsync(address, cancellation);
@@ -225,9 +231,9 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
     }
 
     /// <summary>Looks at a node again and again; throws as soon as it does not answer.</summary>
-    private async Task WatchAsync(EndPoint address, CancellationToken cancellation)
+    private async Task WatchAsync(EndPoint address, TimeSpan time, CancellationToken cancellation)
     {
-        for (long begin = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(begin) < SecondVoterWatched;)
+        for (long begin = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(begin) < time;)
         {
             await Task.Delay(LookPause, cancellation);
             await raft.GetPeerAsync(address, cancellation);
