@@ -36,6 +36,7 @@ nav:
       - tutorial.md
       - production.md
       - manual-setup.md
+      - automation.md
       - migration.md
   - Concepts:
       - concepts.md

@@ -15,7 +15,7 @@ public static class PostgresqlSchema
     public static ImmutableArray<SettingSchema> ControlledParameters { get; } =
     [
         Ranged("max_connections", SettingType.Integer, "Maximum number of connections. Set only in the dynamic configuration.", 25, 262_143, "100"),
-        Ranged("max_locks_per_transaction", SettingType.Integer, "Locks per transaction. Set only in the dynamic configuration.", 32, int.MaxValue, "64"),
+        Ranged("max_locks_per_transaction", SettingType.Integer, "Locks per transaction. Set only in the dynamic configuration. The default is 128 from PostgreSQL 19 on.", 32, int.MaxValue, "64"),
         Ranged("max_worker_processes", SettingType.Integer, "Maximum number of background workers. Set only in the dynamic configuration.", 2, 262_143, "8"),
         Ranged("max_prepared_transactions", SettingType.Integer, "Maximum number of prepared transactions. Set only in the dynamic configuration.", 0, 262_143, "0"),
         Choice("wal_level", "Level of detail in the WAL. Set only in the dynamic configuration.", ["hot_standby", "replica", "logical"], "replica"),
