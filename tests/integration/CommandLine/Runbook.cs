@@ -65,7 +65,9 @@ internal static partial class Runbook
     /// <summary>The first line in which an output differs from what a document shows, or null. Numbers that no two runs share do not count.</summary>
     public static string? Difference(IReadOnlyList<string> shown, string output)
     {
-        string[] real = [.. output.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n').Select(Normal)];
+        // Some tests use fewer nodes than a page assumes.
+        string[] real = [.. output.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n')
+            .Where(static line => !line.EndsWith("[availability.too-few-nodes]", StringComparison.Ordinal)).Select(Normal)];
         int at = 0;
         for (int i = 0; i < shown.Count; i++)
         {
