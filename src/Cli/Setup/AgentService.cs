@@ -138,6 +138,8 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
     private int? ProcessId() => Directory.EnumerateDirectories("/proc").Select(Path.GetFileName).Where(static name => name!.All(char.IsAsciiDigit))
         .Where(id => DurableFile.TryRead($"/proc/{id}/cmdline")?.Split('\0') is [.., "run" or "witness", var path, ""]
             && (path == file || (!Path.IsPathRooted(path) && WorkingDirectoryOf(id!) is { } start && Path.GetFullPath(path, start) == file)))
+        // An agent in a container can be visible here, and have another file under the same path.
+        .Where(id => DurableFile.TryRead($"/proc/{id}/root{file}") is not { } its || its == DurableFile.TryRead(file))
         .Select(static id => (int?)int.Parse(id!)).FirstOrDefault();
 
     private static string? WorkingDirectoryOf(string process)
