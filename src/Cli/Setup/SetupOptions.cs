@@ -36,9 +36,6 @@ internal sealed class SetupOptions(string tokenFileDescription)
     private readonly Option<bool> noStart = new("--no-start") { Description = "Prepare the node, but do not start the agent" };
     private readonly Option<bool> foreground = new("--foreground") { Description = "Run the agent in this process, as in a container" };
 
-    /// <summary>The options that describe a node, and that its configuration file fixes.</summary>
-    public Option[] OfNode => [name, address, raftDirectory, apiPort, raftPort, .. OfPostgres];
-
     /// <summary>The options that a witness has no use for.</summary>
     public Option[] OfPostgres => [binDirectory, dataDirectory, port, stopExisting];
 
