@@ -26,6 +26,8 @@ public sealed partial class InstanceController : IDisposable
     private readonly ILauncher launcher;
     private readonly Func<string, InstanceProcesses>? scan;
     private Postmaster? current;
+    // The thread that waits for the exit can learn of it later than a fence does.
+    private volatile Postmaster? fenced;
     private Task trimming = Task.CompletedTask;
     private long launches;
 
@@ -61,7 +63,7 @@ public sealed partial class InstanceController : IDisposable
     /// <summary>File with the output of the postmaster.</summary>
     public string LogFile { get; }
     /// <summary>The postmaster launched or adopted last, while it lives.</summary>
-    public Postmaster? Current => current is { HasExited: false } running ? running : null;
+    public Postmaster? Current => current is { HasExited: false } running && running != fenced ? running : null;
     /// <summary>Number of launches so far; makes older proofs of a stop void.</summary>
     internal long Launches => Volatile.Read(ref launches);
 
@@ -308,8 +310,10 @@ public sealed partial class InstanceController : IDisposable
             for (int pauseMs = 1; ; pauseMs = Math.Min(pauseMs * 2, LongestPauseMs))
             {
                 // Not through Adopt, which waits for a launch under way; a postmaster that nobody adopted is found by where it works.
-                if (fence.Strike(Current, launcher.OrphansGoTo) && TryVerify(fence.Table, out InstanceProcesses none) is { } proof)
+                Postmaster? target = Current;
+                if (fence.Strike(target, launcher.OrphansGoTo) && TryVerify(fence.Table, out InstanceProcesses none) is { } proof)
                 {
+                    fenced = target ?? fenced;
                     TimeSpan elapsed = Stopwatch.GetElapsedTime(begin);
                     LogFenced(DataDir, fence.Killed, elapsed.TotalMilliseconds);
                     return new(proof, fence.Killed, Signalled(), elapsed, none);

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;
@@ -175,6 +177,21 @@ public sealed class InstanceFenceTests : IDisposable
     }
 
     [Fact]
+    public void Fenced_postmaster_is_gone_before_its_exit_is_noticed()
+    {
+        // A disposed watch never reports the exit, like one whose thread has not run yet.
+        using var controller = new InstanceController(Data, "", Path.Combine(root, "log"), NullLogger.Instance,
+            new FakeLauncher(() => Start().Postmaster.Watch));
+        Postmaster postmaster = Assert.IsType<LaunchResult.Launched>(controller.Launch(new(LaunchMode.Standby, default, []))).Postmaster;
+        postmaster.Watch.Dispose();
+        Until(() => postmaster.Watch.Signal(0) == Libc.ESRCH);
+        Assert.Same(postmaster, controller.Current);
+
+        Assert.NotNull(controller.Fence(Limit).Proof);
+        Assert.Null(controller.Current);
+    }
+
+    [Fact]
     public void A_blow_takes_no_memory()
     {
         (Postmaster postmaster, _, _) = Start();
@@ -242,6 +259,13 @@ public sealed class InstanceFenceTests : IDisposable
     }
 
     private static void Until(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, Limit));
+
+    private sealed class FakeLauncher(Func<ProcessWatch> start) : ILauncher
+    {
+        public int OrphansGoTo => 0;
+        public (ProcessWatch? Watch, string? Error) Launch(LaunchOrder order) => (ProcessWatch.TryOpen(start().Pid), null);
+        public SignalResult Promote(Postmaster postmaster, PromotionMarkFile mark) => throw new NotSupportedException();
+    }
 
     /// <summary>A /proc that fails as told.</summary>
     private sealed class BrokenTable : ProcessTable
