@@ -34,6 +34,10 @@ public sealed record NodeMemory
     /// On the leader: the switchover request that only replication lag holds up, and since when, in CLOCK_BOOTTIME milliseconds. Null otherwise.
     /// </summary>
     public (long RequestIndex, long SinceMs)? CandidateLag { get; init; }
+    /// <summary>
+    /// On the leader: the failover request whose candidate follows the archive and seems to have all WAL, and since when, in CLOCK_BOOTTIME milliseconds.
+    /// </summary>
+    public (long RequestIndex, long SinceMs)? ArchiveFailover { get; init; }
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
     /// <summary>The disks.</summary>

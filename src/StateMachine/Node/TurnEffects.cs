@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -74,6 +75,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
     {
         long lookedMs = View.Observed.Postgres.LookedMs;
         return View.SeenBeforeVacancy || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
+            || ArchiveFailoverDecisions.NeedsLook(View)
             || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify or TaskKind.FetchManifest } && View.NowMs - lookedMs >= OperationRules.LookMs);
     }
 }

@@ -88,6 +88,7 @@ internal static class LeaderDecisions
             && (view.Data is PresentData { ShutDownCleanly: true } || StallDecisions.IsDownForFailover(view, request!)
                 || SwitchoverDecisions.WasKilledInItsStop(view, candidate)))
         {
+            if (ArchiveFailoverDecisions.WhenStopped(view, led, request!, view.State.Members[candidate]) is { } cancellation) return cancellation;
             VacancyReason why = request!.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return LeaseDecisions.Release(view, led.Lease, why, $"{(why == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }

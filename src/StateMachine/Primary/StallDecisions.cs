@@ -44,25 +44,20 @@ internal static class StallDecisions
     /// <summary>An operator's failover does not wait for the end of crash recovery.</summary>
     internal static Decision? FailOverFromStart(NodeView view) =>
         view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
-        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
+        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && view.Memory.ArchiveFailover is null
+        && FenceForFailover(view, led, request) is { } fence
             ? view.Observed.Action.Running is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
             : null;
 
-    /// <summary>
-    /// An operator's failover must work when a clean stop cannot: the primary hangs, or its last WAL cannot reach the candidate. A candidate that follows the
-    /// archive never receives the shutdown checkpoint, so it is accepted only while it has all WAL.
-    /// </summary>
+    /// <summary>An operator's failover must work when a clean stop cannot: the primary hangs, or the candidate cannot connect to the primary.</summary>
     internal static Decision? FenceForFailover(NodeView view, Led led, HandoverRequest request)
     {
         if (request.Kind != HandoverKind.Failover
             || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
-        MemberReport report = view.State.Members[candidate].Report;
         string? why = view.Memory.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
             : view.Server is ServerUnresponsive ? HungServer.HungReason
             : view.Server is ServerStarting ? "PostgreSQL does not accept connections"
-            : report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
-            : report.ReplicationState == WalSources.InArchiveRecovery && view.Server is PrimaryServer primary && report.ReachedLsn >= primary.WriteLsn
-                ? $"{candidate} has all WAL from the archive"
+            : view.State.Members[candidate].Report.CannotReachLeader ? $"{candidate} cannot connect to the primary"
             : null;
         return why is null ? null : Decision.Do(NodeRule.FailoverFence, $"failing over to {candidate}: {why}, so the primary is killed", new Fence());
     }

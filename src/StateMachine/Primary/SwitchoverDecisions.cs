@@ -51,7 +51,7 @@ internal static class SwitchoverDecisions
         if (request.Leader is { } named && named != view.Self)
             return Decision.Do(NodeRule.SwitchoverOtherLeader, $"cancelling the switchover: the request names {named} as the leader, but this member is the leader",
                 new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: the leader is {view.Self}, not {named}")));
-        if (StallDecisions.FenceForFailover(view, led, request) is { } fence) return fence;
+        if ((StallDecisions.FenceForFailover(view, led, request) ?? ArchiveFailoverDecisions.WhenRunning(view, led, request)) is { } failover) return failover;
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
         return choice.Candidate is { } candidate
             ? PoolerDecisions.HoldClients(view, request, candidate)

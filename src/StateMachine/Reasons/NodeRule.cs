@@ -76,6 +76,7 @@ public sealed class NodeRule
     internal static readonly NodeRule StallRestart = new("stall.restart", RuleKind.Trouble);
     internal static readonly NodeRule StallShutdown = new("stall.shutdown", RuleKind.Trouble);
     internal static readonly NodeRule StallStop = new("stall.stop", RuleKind.Trouble);
+    internal static readonly NodeRule FailoverCancel = new("failover.cancel", RuleKind.Routine);
     internal static readonly NodeRule FailoverFence = new("failover.fence", RuleKind.Routine);
     internal static readonly NodeRule RevertedLeaveSet = new("reverted.leave-set", RuleKind.Trouble);
     internal static readonly NodeRule QuorumLost = new("quorum.lost", RuleKind.Trouble);
