@@ -29,9 +29,9 @@ public sealed class WalFiles(string dataDir, ControlData control)
             if (written.Count == 0) break;
             (last, start) = (written, number * segmentSize);
             // An older copy that was laid over the directory leaves newer segments behind a gap, and recovery never reaches them.
-            if (!written.Exists(file => IsFull(file, start))) break;
+            if (!written.Exists(file => IsFull(file, start, from.Value))) break;
         }
-        return new(last.Select(file => EndIn(file, start)).Append(from.Value).Max());
+        return new(last.Select(file => EndIn(file, start, from.Value)).Append(from.Value).Max());
     });
 
     /// <summary>The end of the shutdown checkpoint. A primary that was shut down cleanly continues there, whatever the files hold after it.</summary>
@@ -91,18 +91,20 @@ public sealed class WalFiles(string dataDir, ControlData control)
     }
 
     /// <summary>Whether the WAL continues in the next segment: the last page is written, or a switch record ends the segment.</summary>
-    private bool IsFull(string path, ulong start)
+    private bool IsFull(string path, ulong start, ulong from)
     {
         using SafeFileHandle file = Open(path);
         return PageSize(file) is { } pageSize
-            && (Remaining(file, start + segmentSize - pageSize) is not null || EndIn(path, start) == start + segmentSize);
+            && (Remaining(file, start + segmentSize - pageSize) is not null || EndIn(path, start, from) == start + segmentSize);
     }
 
-    private ulong EndIn(string path, ulong start)
+    /// <summary>Where the WAL in one file ends. The pages before <paramref name="from"/> are skipped, because a failover waits for this.</summary>
+    private ulong EndIn(string path, ulong start, ulong from)
     {
         using SafeFileHandle file = Open(path);
         if (PageSize(file) is not { } pageSize) return start;
-        ulong page = start;
+        ulong page = from - (from % pageSize);
+        if (page < start || Remaining(file, page) is null) page = start;
         while (page + pageSize < start + segmentSize && Remaining(file, page + pageSize) is not null) page += pageSize;
         ulong pageEnd = page + pageSize, remaining = Remaining(file, page) ?? 0, at = Align(page + HeaderSize(page) + remaining), previous = 0;
         // A switch record gives up the rest of its segment. It has no content, and it may have begun on the page before.
