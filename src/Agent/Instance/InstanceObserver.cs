@@ -20,6 +20,7 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed partial class InstanceObserver(LocalInstance instance, NodeName self, OwnerKeeper owner)
 {
     private static readonly TimeSpan UnseenPause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ActionEndPatience = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan StatusLimit = TimeSpan.FromSeconds(2);
     private const long BlindMs = 5_000, PidFileMs = 1_000;
     private const long RefusedIntervalMs = 1000;
@@ -27,6 +28,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private readonly DirectoryObserver directory = new(instance, self, owner);
     private readonly DirectoryMarks marks = new(self);
     private readonly ArchiveMonitor archive = new();
+    private readonly ReplayTimelineTracker replayTimeline = new();
     private long startingSinceMs;
     private long unresponsiveSinceMs;
     private Postmaster? startingPostmaster;
@@ -274,10 +276,12 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         refused = null;
         // While nothing is streamed the status knows only a lower bound of a standby's timeline, and an election needs the very one.
         if (status is { InRecovery: true, Receiver: not { IsStreaming: true } }
-            && await instance.Commands.ReadReplayTimelineAsync(StatusLimit, cancellation) is { } exact)
+            && (replayTimeline.Exact(status, DataDirectory.NewestWal(instance.Settings.DataDir))
+                ?? await instance.Commands.ReadReplayTimelineAsync(StatusLimit, cancellation)) is { } exact)
             status = status with { Timeline = exact };
         directory.Learn(status);
         ImmutableArray<TimelineFork> history = directory.History(status.Timeline);
+        replayTimeline.Observe(status, history);
         ServerView server = status.InRecovery
             ? new StandbyServer(status.Timeline, status.EndOfWal.IsKnown ? status.EndOfWal.Lsn : default, status.ReplayLsn ?? default, null,
                 status.Receiver is { IsStreaming: true }, history)
@@ -357,9 +361,11 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     {
         if (ReferenceEquals(watchedExit, postmaster.Exited)) return;
         watchedExit = postmaster.Exited;
-        _ = postmaster.Exited.ContinueWith(_ =>
+        _ = postmaster.Exited.ContinueWith(async _ =>
         {
             directory.ServerExited();
+            // A stop ends a moment after the postmaster. A look that begins before that end is discarded, and would only delay the next one.
+            if (IsActionRunning()) await Task.Delay(ActionEndPatience);
             Trigger();
         }, TaskScheduler.Default);
     }

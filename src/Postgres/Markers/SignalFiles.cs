@@ -40,5 +40,7 @@ public static class SignalFiles
         DurableFile.Delete(Path.Combine(dataDir, Standby));
     }
 
-    internal static void RequestPromotion(string dataDir) => DurableFile.Write(Path.Combine(dataDir, Promote), "");
+    /// <summary>Not flushed, as with pg_ctl: the file means nothing after a restart.</summary>
+    internal static void RequestPromotion(string dataDir) => File.Open(Path.Combine(dataDir, Promote),
+        new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, UnixCreateMode = DataFileMode.Of(dataDir) }).Dispose();
 }

@@ -1,0 +1,37 @@
+using System.Collections.Immutable;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Agent.Instance;
+
+/// <summary>
+/// Derives the timeline that a standby replays while it has no WAL receiver. Asking PostgreSQL takes a new replication connection, for which an election
+/// would wait.
+/// </summary>
+internal sealed class ReplayTimelineTracker
+{
+    private (DateTimeOffset Started, TimelineId Timeline, Lsn Replayed) reached;
+
+    /// <summary>
+    /// A standby streams a timeline only if its replay has not passed the fork on another one (rescanLatestTimeLine in xlogrecovery.c). All later replay is
+    /// therefore on that timeline or a descendant.
+    /// </summary>
+    /// <param name="status">The answer of the server.</param>
+    /// <param name="history">The history of the answer's timeline.</param>
+    public void Observe(InstanceStatus status, ImmutableArray<TimelineFork> history)
+    {
+        if (status is { Receiver.IsStreaming: true, ReplayLsn: { } replayed } && history is [.., var fork] && replayed > fork.SwitchLsn)
+            reached = (status.PostmasterStartTime, status.Timeline, replayed);
+    }
+
+    /// <summary>The exact timeline; null when PostgreSQL must be asked.</summary>
+    /// <param name="status">The answer of a standby.</param>
+    /// <param name="newest">The highest timeline of any file in pg_wal, listed after the answer. Replay cannot be on a higher one.</param>
+    public TimelineId? Exact(InstanceStatus status, TimelineId newest)
+    {
+        if (status is not { Receiver: null, ReplayLsn: { } replayed } || !newest.IsKnown) return null;
+        bool hasReached = reached.Started == status.PostmasterStartTime && reached.Timeline == newest && replayed >= reached.Replayed;
+        return status.Timeline == newest || hasReached ? newest : null;
+    }
+}
