@@ -102,6 +102,10 @@ internal static class NodeReport
             case ActionKind.Restart or ActionKind.CopySlots when world.Action.Interrupts: return PostgresState.Restarting;
             case ActionKind.StartPrimary or ActionKind.StartStandby: return PostgresState.Starting;
             case ActionKind.Stop when world.Action.Interrupts && server is not ServerStopped: return PostgresState.Stopping;
+            // The last look is older than the stop that has just ended.
+            case null when world.Action is { Interrupts: true, IsOutdated: true } && server is not ServerStopped
+                && known.Actions.Last is { Kind: ActionKind.Stop } stop && world.Postgres.LookedMs <= stop.EndedMs:
+                return PostgresState.Stopping;
         }
         return server switch
         {

@@ -76,6 +76,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         long lookedMs = View.Observed.Postgres.LookedMs;
         return View.SeenBeforeVacancy || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
             || ArchiveFailoverDecisions.NeedsLook(View)
+            || (SwitchoverDecisions.AwaitsLastWal(View) && View.NowMs - lookedMs >= SwitchoverDecisions.LastWalLookMs)
             || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify or TaskKind.FetchManifest } && View.NowMs - lookedMs >= OperationRules.LookMs);
     }
 }

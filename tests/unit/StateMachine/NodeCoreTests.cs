@@ -113,6 +113,30 @@ public sealed class NodeCoreTests
         Assert.Equal(reported, output.View!.Report.State);
     }
 
+    /// <summary>A stop that was withdrawn before the signal has not interrupted PostgreSQL.</summary>
+    [Theory]
+    [InlineData(true, PostgresState.Stopping)]
+    [InlineData(false, PostgresState.Running)]
+    public void Stopped_server_is_not_reported_as_running_by_an_older_look(bool hasInterrupted, PostgresState reported)
+    {
+        core.Step(new Ended(new(ActionKind.Stop, true, "", 5_000, ActionContexts.ContextOf(cluster.State))));
+        NodeObservation seen = Look(5_000) with { NowMs = 5_001, Action = new() { IsOutdated = true, Interrupts = hasInterrupted } };
+        Assert.Equal(reported, core.Step(seen).View!.Report.State);
+    }
+
+    [Theory]
+    [InlineData("a", PostgresState.Stopping, true)]
+    [InlineData("a", PostgresState.Running, false)]
+    [InlineData("c", PostgresState.Stopping, false)]
+    public void Candidate_watches_its_wal_position_while_the_primary_stops(string candidate, PostgresState primary, bool looksAgain)
+    {
+        TestCluster led = TestCluster.Led("b", "a", "c");
+        led.Accept(new RequestHandover(HandoverKind.Switchover, null, new(candidate), null, null));
+        led.Accept(new TouchMember(new("b"), TestCluster.Report("b") with { State = primary }));
+        NodeObservation seen = Look(5_000, new StandbyServer(new(1), new(1_000), new(1_000), new("b"), true, []), view => view.WithState(led.State));
+        Assert.Equal(looksAgain, core.Step(seen with { NowMs = 5_020 }).Effects.Contains(new LookAgain()));
+    }
+
     /// <summary>Whoever corrected what keeps PostgreSQL down does not wait for the pause after the last failure.</summary>
     [Fact]
     public void Under_another_configuration_what_failed_is_tried_again_at_once()
