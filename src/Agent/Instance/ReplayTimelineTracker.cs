@@ -11,18 +11,21 @@ namespace Patroni.Raft.Agent.Instance;
 /// </summary>
 internal sealed class ReplayTimelineTracker
 {
-    private (DateTimeOffset Started, TimelineId Timeline, Lsn Replayed) reached;
+    private (DateTimeOffset Started, TimelineId Timeline, Lsn Replayed) streamed, reached;
 
     /// <summary>
-    /// A standby streams a timeline only if its replay has not passed the fork on another one (rescanLatestTimeLine in xlogrecovery.c). All later replay is
-    /// therefore on that timeline or a descendant.
+    /// Replay that advances past the fork while a timeline is streamed is on that timeline. The position alone proves nothing, because a diverged standby
+    /// streams for a moment too.
     /// </summary>
     /// <param name="status">The answer of the server.</param>
     /// <param name="history">The history of the answer's timeline.</param>
     public void Observe(InstanceStatus status, ImmutableArray<TimelineFork> history)
     {
-        if (status is { Receiver.IsStreaming: true, ReplayLsn: { } replayed } && history is [.., var fork] && replayed > fork.SwitchLsn)
-            reached = (status.PostmasterStartTime, status.Timeline, replayed);
+        (DateTimeOffset started, TimelineId timeline, Lsn before) = streamed;
+        streamed = default;
+        if (status is not { Receiver.IsStreaming: true, ReplayLsn: { } replayed } || history is not [.., var fork]) return;
+        streamed = (status.PostmasterStartTime, status.Timeline, replayed);
+        if (started == streamed.Started && timeline == streamed.Timeline && replayed > before && replayed > fork.SwitchLsn) reached = streamed;
     }
 
     /// <summary>The exact timeline; null when PostgreSQL must be asked.</summary>

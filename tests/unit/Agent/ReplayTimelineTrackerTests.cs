@@ -26,6 +26,7 @@ public sealed class ReplayTimelineTrackerTests
     [Fact]
     public void Streamed_timeline_is_exact_until_a_restart_or_a_higher_timeline()
     {
+        Stream(replayed: 1000);
         Stream(replayed: 1500);
         Assert.Equal(Second, tracker.Exact(Detached, Second));
         Assert.Null(tracker.Exact(Detached, new(3)));
@@ -34,10 +35,14 @@ public sealed class ReplayTimelineTrackerTests
         Assert.Null(tracker.Exact(Detached with { ReplayLsn = new(900) }, Second));
     }
 
-    [Fact]
-    public void Timeline_that_was_received_but_not_replayed_proves_nothing()
+    [Theory]
+    [InlineData(900, 1000)]
+    // Replay had passed the fork on timeline 1.
+    [InlineData(1500, 1500)]
+    public void Timeline_that_was_received_but_not_replayed_proves_nothing(ulong first, ulong second)
     {
-        Stream(replayed: 1000);
+        Stream(first);
+        Stream(second);
         Assert.Null(tracker.Exact(Detached, Second));
         Assert.Null(tracker.Exact(Streaming with { Receiver = Streaming.Receiver! with { State = "waiting" } }, Second));
     }
