@@ -24,24 +24,26 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     /// <summary>A login costs several times the processor time of a probe.</summary>
     private const long LoginIntervalMs = 30_000;
     private long loggedInMs = BootClock.NowMs;
-    private volatile PortProbe latest = PortProbe.None;
+    private volatile Result latest = new(0, PortProbe.None);
     private volatile Order? order;
     private Task running = Task.CompletedTask;
     private long answers;
+    private int series;
 
-    /// <summary>The latest result.</summary>
-    public PortProbe Latest => latest;
+    /// <summary>The latest result. One from before an interruption, such as a restart of the primary, does not count. For the HA loop.</summary>
+    public PortProbe Latest => latest is var last && last.Series == series ? last.Probe : PortProbe.None;
 
     /// <summary>Says what to probe; called in every turn.</summary>
     public void Watch(ProbeTarget? target, ClusterState state)
     {
         if (target is not { } wanted || state.Members.GetValueOrDefault(wanted.Leader)?.Report is not { Host.Length: > 0 } leader)
         {
+            if (order is not null) series++;
             order = null;
             return;
         }
         if (order is not { } known || known.Target != wanted || known.Address.Host != leader.Host || known.Address.Port != leader.Port)
-            order = new(wanted, new(leader.Host, leader.Port));
+            order = new(series, wanted, new(leader.Host, leader.Port));
         if (running.IsCompleted && !ending.IsCancellationRequested) running = Task.Run(RunAsync, ending);
     }
 
@@ -54,7 +56,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
             {
                 PortProbe result = await ProbeAsync(now, counted);
                 counted = Interlocked.Read(ref answers);
-                Publish(result);
+                Publish(new(now.Series, result));
                 // PostgreSQL logs every failed connection.
                 bool hurries = result is { Answer: PortAnswer.Refused or PortAnswer.Silent } or { IsBusy: true };
                 await Task.Delay(hurries ? RetryPause : TimeSpan.FromMilliseconds(now.Target.IntervalMs), ending);
@@ -62,7 +64,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         }
         finally
         {
-            Publish(PortProbe.None);
+            Publish(new(0, PortProbe.None));
         }
     }
 
@@ -105,12 +107,14 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
 
     private (long Ticks, long Faults)? Work() => instance.Controller.Current is { } postmaster ? PortKnock.Work(postmaster) : null;
 
-    private void Publish(PortProbe result)
+    private void Publish(Result result)
     {
         if (result == latest) return;
         latest = result;
         changed();
     }
 
-    private sealed record Order(ProbeTarget Target, PostgresAddress Address);
+    private sealed record Order(int Series, ProbeTarget Target, PostgresAddress Address);
+
+    private sealed record Result(int Series, PortProbe Probe);
 }

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -38,6 +39,8 @@ public sealed record NodeMemory
     /// On the leader: the failover request whose candidate follows the archive and seems to have all WAL, and since when, in CLOCK_BOOTTIME milliseconds.
     /// </summary>
     public (long RequestIndex, long SinceMs)? ArchiveFailover { get; init; }
+    /// <summary>The last cancellation of a switchover or failover that this node proposed. It may not be in the Raft log yet.</summary>
+    public ClearHandover? Cancellation { get; init; }
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
     /// <summary>The disks.</summary>

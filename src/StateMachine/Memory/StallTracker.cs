@@ -85,11 +85,13 @@ public sealed record StallTracker
     internal StallTracker Observe(NodeObservation world, PortProbe probe, long lookedMs, long renewedMs, bool namesFail = false)
     {
         if (StallLimits.Target(world.State) is not { } target || target.Leader != world.Self) return None;
+        // Crashes that leave the window during the stop must not call off the failover.
+        if (world.Action.Running is ActionKind.Stop && Cause == StallCause.CrashLoop) return this;
         // A stop or a restart that the agent ordered has limits of its own, and is no crash.
         if (world.Action.Running is ActionKind.Stop or ActionKind.Restart && Cause != StallCause.CrashLoop) return None;
         StallTracker known = Epoch == target.Epoch ? this : None with { Epoch = target.Epoch };
         if (world.Action.Running is null && world.Action.IsOutdated) return known;
-        if (world.Action.Running is null && world.Server is ServerStopped or ServerRemnants)
+        if (world.Action.Running is null or ActionKind.Follow && world.Server is ServerStopped or ServerRemnants)
         {
             // After the fence, the cause is needed for the release.
             bool isOver = known.Cause != StallCause.None && (StallLimits.AwaitsShutdown(world, known) || world.State.Settings.Pause);

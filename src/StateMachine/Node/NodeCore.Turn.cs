@@ -193,6 +193,7 @@ public sealed partial class NodeCore
         foreach (Effect effect in effects)
         {
             if (effect is Propose propose) outbox.Post(propose.Command);
+            if (effect is Propose { Command: ClearHandover cancellation }) outbox.State = outbox.State with { Cancellation = cancellation };
             if (effect is not ProposeAdoption adoption) continue;
             // From here on the guard kills it when the lease, of which nothing is known yet, could be over.
             adopts = true;

@@ -44,9 +44,9 @@ internal static class StallDecisions
     /// <summary>An operator's failover does not wait for the end of crash recovery.</summary>
     internal static Decision? FailOverFromStart(NodeView view) =>
         view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
-        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && view.Memory.ArchiveFailover is null
-        && FenceForFailover(view, led, request) is { } fence
-            ? view.Observed.Action.Running is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] }
+        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
+            ? SwitchoverDecisions.CancelAgain(view, request)
+                ?? (view.Observed.Action.Running is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] })
             : null;
 
     /// <summary>An operator's failover must work when a clean stop cannot: the primary hangs, or the candidate cannot connect to the primary.</summary>

@@ -62,6 +62,7 @@ internal static class SwitchoverDecisions
         if (request.Leader is { } named && named != view.Self)
             return Decision.Do(NodeRule.SwitchoverOtherLeader, $"cancelling the switchover: the request names {named} as the leader, but this member is the leader",
                 new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: the leader is {view.Self}, not {named}")));
+        if (CancelAgain(view, request) is { } cancelled) return cancelled;
         if ((StallDecisions.FenceForFailover(view, led, request) ?? ArchiveFailoverDecisions.WhenRunning(view, led, request)) is { } failover) return failover;
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
         return choice.Candidate is { } candidate
@@ -71,6 +72,12 @@ internal static class SwitchoverDecisions
             : AwaitCandidate(view, led, request)
                 ?? Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
     }
+
+    /// <summary>A failover that this node has cancelled must not kill the restarted primary while the cancellation is on its way into the Raft log.</summary>
+    internal static Decision? CancelAgain(NodeView view, HandoverRequest request) =>
+        request.Kind == HandoverKind.Failover && view.Memory.Cancellation is { } cancellation && cancellation.RequestIndex == request.RequestIndex
+            ? Decision.Do(NodeRule.FailoverCancel, "waiting for the Raft group to record the cancellation of the failover", new Propose(cancellation))
+            : null;
 
     /// <summary>The next value of <see cref="NodeMemory.CandidateLag"/>.</summary>
     internal static (long RequestIndex, long SinceMs)? ObserveCandidateLag((long RequestIndex, long SinceMs)? before, NodeObservation world) =>

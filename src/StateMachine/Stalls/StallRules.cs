@@ -16,18 +16,18 @@ public static class StallRules
     internal const long LookMs = 500;
     private const string NoCandidate = "no standby can be elected";
 
-    /// <summary>The same for one member: null if it is not expected to connect to the primary.</summary>
+    /// <summary>The port that this member probes; null if it is not expected to connect to the primary, as while the primary is stopped or starting.</summary>
     internal static ProbeTarget? TargetOf(NodeObservation world) =>
         world.Kind == PeerKind.Data && StallLimits.Target(world.State) is { } target
         && (target.Leader == world.Self
-            || (world is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !world.State.IsNonVoter(world.Self)))
+            || (world is { State.IsStandbyCluster: false, Traits: { NoStream: false, ReplicateFrom: null } } && !world.State.IsNonVoter(world.Self)
+                && world.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running }))
             ? target
             : null;
 
-    /// <summary>What a standby reports. A leader that is stopped or starting is not expected to answer.</summary>
+    /// <summary>What a standby reports.</summary>
     internal static bool CannotReachLeader(NodeObservation world, PortProbe probe) =>
-        probe.Answer != PortAnswer.Answered && TargetOf(world) is { } target && target.Leader != world.Self && probe.Epoch == target.Epoch
-        && world.State.Members.GetValueOrDefault(target.Leader) is { Report.State: PostgresState.Running };
+        probe.Answer != PortAnswer.Answered && TargetOf(world) is { } target && target.Leader != world.Self && probe.Epoch == target.Epoch;
 
     /// <summary>Whether the last look at PostgreSQL is too old for a decision about a stall.</summary>
     internal static bool NeedsLook(NodeView view, long lookedMs) =>

@@ -48,8 +48,6 @@ public sealed class ArchiveFailoverTests
     {
         Assert.IsType<Fence>(Assert.Single(Turn(Primary(1000)).Effects));
         Assert.True(Turn(new ServerStopped(), walEnd: 1100).Effects is [Propose { Command: ClearHandover }, RunAction { Action: StartPrimaryAction }]);
-        // The cancellation is not applied yet.
-        Assert.Empty(Turn(new ServerStarting(nowMs)).Effects);
     }
 
     [Fact]

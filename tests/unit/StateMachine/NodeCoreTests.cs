@@ -137,6 +137,19 @@ public sealed class NodeCoreTests
         Assert.Equal(looksAgain, core.Step(seen with { NowMs = 5_020 }).Effects.Contains(new LookAgain()));
     }
 
+    [Fact]
+    public void Cancelled_failover_does_not_kill_the_restarted_primary_before_the_cancellation_is_applied()
+    {
+        Prove(5_000);
+        cluster.Accept(new TouchMember(new("b"), cluster.State.Members[new("b")].Report with { ReceiveLsn = new(10), ReplayLsn = new(10) }));
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, new("b"), null, null));
+        core.Step(new Ended(new(ActionKind.Stop, false, "hung", 5_100, ActionContexts.ContextOf(cluster.State))));
+        Assert.Equal("switchover.stop-failed", core.Step(Look(5_200, new ServerStopped())).Decision!.Rule);
+
+        Decision decision = core.Step(Look(5_300, new ServerStarting(5_250))).Decision!;
+        Assert.True(decision.Effects is [Propose { Command: ClearHandover }], decision.Rule);
+    }
+
     /// <summary>Whoever corrected what keeps PostgreSQL down does not wait for the pause after the last failure.</summary>
     [Fact]
     public void Under_another_configuration_what_failed_is_tried_again_at_once()

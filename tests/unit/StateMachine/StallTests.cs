@@ -203,6 +203,28 @@ public sealed class StallTests
         Assert.Equal((4, StallCause.None), (view.Memory.Stall.CrashesMs.Count, view.Memory.Stall.Cause));
     }
 
+    [Fact]
+    public void Crash_loop_is_not_forgotten_during_its_own_stop()
+    {
+        NodeView view = Run(6, i => Primary(Idle with { Run = i + 1 }), stepMs: 14_000);
+        Assert.Equal("stall.stop", NodeDecisions.Decide(view).Rule);
+        for (int i = 0; i < 3; i++)
+        {
+            nowMs += 5_000;
+            tracker = tracker.Observe(view.WithNowMs(nowMs).WithRunningAction(ActionKind.Stop).Observed, PortProbe.None, nowMs, nowMs);
+        }
+        Assert.Equal("lease.release", NodeDecisions.Decide(Run(1, static _ => new ServerStopped())).Rule);
+    }
+
+    [Fact]
+    public void Standby_does_not_probe_a_primary_that_is_starting()
+    {
+        NodeObservation Seen() => cluster.View(new("b"), new StandbyServer(new(1), new(1000), new(1000), A, false, [])).Observed;
+        Assert.NotNull(StallRules.TargetOf(Seen()));
+        cluster.Accept(new TouchMember(A, cluster.State.Members[A].Report with { State = PostgresState.Starting }));
+        Assert.Null(StallRules.TargetOf(Seen()));
+    }
+
     private void StalledBefore(int failovers, long agoMs)
     {
         var opened = new VacancyOpened(default, VacancyReason.Stalled, Grounds.None, A, default, default, default, null);
