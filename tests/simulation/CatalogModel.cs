@@ -54,6 +54,8 @@ internal sealed class CatalogModel(World world)
         // With the last primary nothing changes for the consumer.
         if (world.Options.Plot != Plot.Copies || !node.AgentUp || node.Core.State.Slots.Copies.Unproven.Contains(Feed)
             || world.Log.State.LatestPromotion?.Node == node.Name) return;
+        // A slot that was removed from the configuration has no consumer, and the new primary drops the copy.
+        if (!world.Log.State.Settings.PermanentSlots.Any(static slot => slot.Name == Feed)) return;
         // What it asks for may be older than what it is read with.
         if (node.Pg.Slots.Seen.FirstOrDefault(static slot => slot.Name == Feed) is { CatalogXmin: { } asked, ConfirmedFlushLsn: { } position }
             && Math.Max(asked, (uint)Wal.LengthAt(position)) is var needed && !AreThere(node.Pg.Wal, needed))
