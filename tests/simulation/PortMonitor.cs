@@ -8,6 +8,7 @@ internal sealed class PortMonitor(World world, SimNode node)
 {
     private ProbeTarget? target;
     private bool isRunning;
+    private int series;
 
     public PortProbe Latest { get; private set; } = PortProbe.None;
 
@@ -17,6 +18,7 @@ internal sealed class PortMonitor(World world, SimNode node)
     public void Watch(ProbeTarget? wanted)
     {
         target = world.Breaks(Mutation.PortNotProbed) ? null : wanted;
+        if (target is null) (series, Latest) = (series + 1, PortProbe.None);
         if (isRunning || target is null) return;
         isRunning = true;
         Probe();
@@ -29,12 +31,13 @@ internal sealed class PortMonitor(World world, SimNode node)
             (isRunning, Latest) = (false, PortProbe.None);
             return;
         }
+        int began = series;
         PortAnswer first = AnswerOf(world.NodeOf(now.Leader)!);
         Later(first == PortAnswer.Silent ? StallRules.SilenceMs : 1, () =>
         {
             PortAnswer answer = first == PortAnswer.Silent ? AnswerOf(world.NodeOf(now.Leader)!) : first;
             if (answer != Latest.Answer) node.Wake();
-            Latest = new(now.Epoch, answer);
+            if (series == began) Latest = new(now.Epoch, answer);
             Later(answer is PortAnswer.Answered or PortAnswer.Failed ? now.IntervalMs : 500, Probe);
         });
     }
