@@ -154,7 +154,8 @@ public sealed class HumanTests(SharedCluster shared)
         await terminal.TypeAsync("\u0003");
         await terminal.ExpectAsync("the configuration was reverted");
         Assert.Equal(1, await terminal.EndAsync());
-        Assert.Equal("nobody", (string?)(await primary.GetAsync("/site")).Json!["follows"]);
+        // The command may have asked a member that applies the Raft log sooner.
+        await Wait.UntilAsync("the primary to follow nobody", async () => (string?)(await primary.GetAsync("/site")).Json!["follows"] == "nobody");
         Assert.Equal(200, (await cluster.PatchConfigAsync(new JsonObject { ["pause"] = null })).Status);
     });
 
