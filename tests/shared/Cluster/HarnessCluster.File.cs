@@ -14,7 +14,13 @@ internal abstract partial class HarnessCluster<TNode>
     public JsonObject Document { get; } = Template(options);
 
     /// <summary>Writes <see cref="Document"/>; the nodes read it at their next start or reload.</summary>
-    public void WriteFile() => System.IO.File.WriteAllText(File, Document.ToJsonString());
+    public void WriteFile()
+    {
+        // An agent that is starting must not read a truncated file.
+        string temporary = $"{File}.{Guid.NewGuid():N}";
+        System.IO.File.WriteAllText(temporary, Document.ToJsonString());
+        System.IO.File.Move(temporary, File, overwrite: true);
+    }
 
     /// <summary>Adds a node's section to the file; the node is started by the caller.</summary>
     protected TNode Add(TNode node, IEnumerable<string>? join = null)
