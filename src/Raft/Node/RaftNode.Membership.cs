@@ -260,7 +260,7 @@ public sealed partial class RaftNode
                         + "setting must be the same on all nodes.");
             }
 
-            await client.InviteAsync(address, limit.Token);
+            await client.InviteAsync(address, meta.Identity, limit.Token);
             // A non-voter must start its consensus first.
             while (options.NonVoters?.Contains(name) == true && facts is { Transport.Length: 0 } or { Log.IsBusy: true })
             {

@@ -259,7 +259,7 @@ public sealed partial class RaftNode
         public bool AcceptsConsensus =>
             node.invited || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);
 
-        public void Invite()
+        public void Invite(GroupIdentity group)
         {
             // A Raft leader of an earlier version knows no non-voters, and would add this node as a voter.
             if (!node.wantsVote)
@@ -268,6 +268,7 @@ public sealed partial class RaftNode
                 return;
             }
 
+            node.invitedTo = new(group);
             node.invited = true;
             node.LeaveFeed();
         }

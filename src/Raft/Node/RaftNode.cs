@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using System.Runtime.CompilerServices;
 using DotNext.Net.Cluster;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Raft.Identity;
@@ -32,6 +33,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     private readonly TaskCompletionSource stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly MetaFile meta;
     private volatile bool invited;
+    private volatile StrongBox<GroupIdentity> invitedTo = new();
     private PeerListener? listener;
     private LogStore? store;
     private Applier? applier;
@@ -49,12 +51,12 @@ public sealed partial class RaftNode : IAsyncDisposable
         this.logger = logger;
         transport = Wanted;
         wantsVote = options.WantsVote;
-        dialer = new PeerDialer(options.SelfEndPoint, tls, () => this.meta.Identity, contacts, Wanted.BeginsWithHttp);
+        dialer = new PeerDialer(options.SelfEndPoint, tls, () => HandshakeIdentity, contacts, Wanted.BeginsWithHttp);
         client = new PeerRequestClient(dialer);
         news = new CommitNews(options.ElectionTimeoutUpper, stopping.Token);
         NodeKey = NodeKey.Of(options.Security);
         Passwords = options.Security is RaftSecurity.SharedPassword shared
-            ? new RaftPasswordManager(this, shared, tls!, with => new PeerDialer(SelfEndPoint, with, () => this.meta.Identity, new(), Wanted.BeginsWithHttp))
+            ? new RaftPasswordManager(this, shared, tls!, with => new PeerDialer(SelfEndPoint, with, () => HandshakeIdentity, new(), Wanted.BeginsWithHttp))
             : null;
     }
 
@@ -63,6 +65,12 @@ public sealed partial class RaftNode : IAsyncDisposable
 
     /// <summary>1 for a new group, raised by force-new-cluster; 0 before the group exists.</summary>
     public long Generation => meta.Identity.Generation;
+
+    /// <summary>
+    /// A new voter belongs to the generation that invited it. Until it has applied the Raft log, it would otherwise accept a node that
+    /// force-new-cluster left behind, and could give that node a quorum.
+    /// </summary>
+    private GroupIdentity HandshakeIdentity => invitedTo.Value is var group && group.Generation > Generation ? group : meta.Identity;
 
     /// <summary>This node's address in the group.</summary>
     public EndPoint SelfEndPoint => options.SelfEndPoint;
@@ -255,7 +263,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     {
         // The directory's identity is durable before anybody hears of it.
         meta.Write();
-        listener = PeerListener.Start(options.BindEndPoint, tls, () => meta.Identity, contacts, new Requests(this), logger, options.SharesApiPort);
+        listener = PeerListener.Start(options.BindEndPoint, tls, () => HandshakeIdentity, contacts, new Requests(this), logger, options.SharesApiPort);
         await EnsureLogAsync(cancellation);
         var self = ClusterMemberId.FromEndPoint(SelfEndPoint);
         store = LogStore.Open(directory.Files, new LogStoreOptions(options.RetainedBytes), self);

@@ -50,8 +50,13 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return NodeFacts.Decode(new ByteReader(answer).Block());
     }
 
-    public async Task InviteAsync(EndPoint peer, CancellationToken cancellation)
-        => await AskAsync(peer, [(byte)RequestKind.Invite], cancellation);
+    public async Task InviteAsync(EndPoint peer, GroupIdentity group, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.Invite);
+        request.Identity(group);
+        await AskAsync(peer, request.ToArray(), cancellation);
+    }
 
     /// <summary>See <see cref="IPeerRequests.Move"/>.</summary>
     public async Task MoveAsync(EndPoint peer, string transport, CancellationToken cancellation)

@@ -155,8 +155,9 @@ internal interface IPeerRequests
     Task<(ForwardStatus Status, ReadOnlyMemory<byte> Outcome)> ProposeForwardedAsync(
         ProposalId id, ReadOnlyMemory<byte> payload, TimeSpan timeout, CancellationToken cancellation);
 
-    /// <summary>The leader is about to add this empty node: from now on consensus connections are welcome.</summary>
-    void Invite();
+    /// <summary>The leader is about to add this empty node: from now on consensus connections of that group are welcome.</summary>
+    /// <param name="group">The leader's group and generation; unknown if the leader runs an earlier version.</param>
+    void Invite(GroupIdentity group);
 
     /// <summary>Answers one of the requests from and to non-voters.</summary>
     Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation);

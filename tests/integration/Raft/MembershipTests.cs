@@ -1,4 +1,6 @@
+using Patroni.Raft.Raft.Log;
 using Patroni.Raft.Raft.Node;
+using Patroni.Raft.Raft.Transport;
 using Patroni.Raft.RaftDriver.Harness;
 using Xunit;
 
@@ -194,6 +196,24 @@ public sealed class MembershipTests
         await AddAsync(group, group.Addresses[1], 0);
         Assert.Equal("ok 101", await group[1].AskAsync("b", "10000"));
         Assert.Equal("2", (await group[1].StatusAsync())["generation"]);
+    }
+
+    [Fact]
+    public async Task Invited_node_refuses_an_older_generation_before_it_has_a_log()
+    {
+        using var group = await DriverGroup.StartAsync(1, 1, [.. Steady, "--transport", "tcp"]);
+        group.Start(1, "--join", "yes");
+        await group.ExpectStartedAsync(1);
+        var joiner = Patroni.Raft.Raft.RaftAddress.Parse(group.Addresses[1]);
+        var inviting = new GroupIdentity(Guid.NewGuid(), 2);
+        PeerDialer DialerOf(GroupIdentity identity) => new(Patroni.Raft.Raft.RaftAddress.Parse(group.Addresses[0]), null, () => identity, new());
+        await using var client = new PeerRequestClient(DialerOf(inviting));
+        await client.InviteAsync(joiner, inviting, default);
+
+        var refusal = await Assert.ThrowsAsync<HandshakeRefusedException>(
+            () => DialerOf(inviting with { Generation = 1 }).OpenAsync(joiner, ConnectionPurpose.Consensus, default));
+        Assert.Equal(HandshakeAnswer.OtherGeneration, refusal.Answer);
+        await using var accepted = await DialerOf(inviting).OpenAsync(joiner, ConnectionPurpose.Consensus, default);
     }
 
     [Fact]

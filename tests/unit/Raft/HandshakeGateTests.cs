@@ -234,7 +234,7 @@ public sealed class HandshakeGateTests
             CancellationToken cancellation) =>
             throw new NotSupportedException();
 
-        public void Invite() => throw new NotSupportedException();
+        public void Invite(GroupIdentity group) => throw new NotSupportedException();
 
         public byte[] ReadFile(long number, long offset) => throw new NotSupportedException();
 
