@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.Postgres;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Postgres;
