@@ -257,7 +257,8 @@ public sealed partial class RaftNode
 
         // An empty node that waits to be added must not become a voter again by an old membership: see docs/raft-log.md, "Identity".
         public bool AcceptsConsensus =>
-            node.invited || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);
+            node.invitedTo is not null
+            || node.store is { } log && (log.LastIndex > 0 || log.SnapshotIndex > 0 || log.Configuration.Members.Members.Count > 0);
 
         public void Invite(GroupIdentity group)
         {
@@ -269,7 +270,6 @@ public sealed partial class RaftNode
             }
 
             node.invitedTo = new(group);
-            node.invited = true;
             node.LeaveFeed();
         }
 

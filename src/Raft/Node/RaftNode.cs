@@ -32,8 +32,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     private readonly CommitNews news;
     private readonly TaskCompletionSource stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly MetaFile meta;
-    private volatile bool invited;
-    private volatile StrongBox<GroupIdentity> invitedTo = new();
+    private volatile StrongBox<GroupIdentity>? invitedTo;
     private PeerListener? listener;
     private LogStore? store;
     private Applier? applier;
@@ -70,7 +69,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     /// A new voter belongs to the generation that invited it. Until it has applied the Raft log, it would otherwise accept a node that
     /// force-new-cluster left behind, and could give that node a quorum.
     /// </summary>
-    private GroupIdentity HandshakeIdentity => invitedTo.Value is var group && group.Generation > Generation ? group : meta.Identity;
+    private GroupIdentity HandshakeIdentity => invitedTo is { Value: var group } && group.Generation > Generation ? group : meta.Identity;
 
     /// <summary>This node's address in the group.</summary>
     public EndPoint SelfEndPoint => options.SelfEndPoint;
