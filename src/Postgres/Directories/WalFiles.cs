@@ -27,6 +27,7 @@ public sealed class WalFiles(string dataDir, ControlData control)
         {
             List<string> written = [.. files[number].Where(file => IsWritten(file, number * segmentSize))];
             if (written.Count == 0) break;
+            if (number == from.Value / segmentSize) written = WithoutEndedTimelines(written, from.Value);
             (last, start) = (written, number * segmentSize);
             // An older copy that was laid over the directory leaves newer segments behind a gap, and recovery never reaches them.
             if (!written.Exists(file => IsFull(file, start, from.Value))) break;
@@ -90,6 +91,18 @@ public sealed class WalFiles(string dataDir, ControlData control)
         return Remaining(file, start) is not null;
     }
 
+    /// <summary>Leaves out the files of earlier timelines that end before a position which a later timeline has reached.</summary>
+    private List<string> WithoutEndedTimelines(List<string> files, ulong position)
+    {
+        List<string> reaching = files.FindAll(path =>
+        {
+            using SafeFileHandle file = Open(path);
+            return PageSize(file) is { } pageSize && Remaining(file, position - (position % pageSize)) is not null;
+        });
+        string? newest = reaching.Max(StringComparer.Ordinal);
+        return files.FindAll(path => reaching.Contains(path) || string.CompareOrdinal(path, newest) > 0);
+    }
+
     /// <summary>Whether the WAL continues in the next segment: the last page is written, or a switch record ends the segment.</summary>
     private bool IsFull(string path, ulong start, ulong from)
     {
@@ -110,13 +123,14 @@ public sealed class WalFiles(string dataDir, ControlData control)
         // A switch record gives up the rest of its segment. It has no content, and it may have begun on the page before.
         if (remaining is > 0 and < RecordHeader && (page == start || BitConverter.ToUInt32(Read(file, page - (RecordHeader - remaining), 4)) == RecordHeader))
             return start + segmentSize;
+        byte[] records = Read(file, page, (int)pageSize);
         while (at < pageEnd)
         {
-            byte[] header = Read(file, at, RecordHeader);
+            ReadOnlySpan<byte> header = records.AsSpan((int)(at - page));
             uint length = BitConverter.ToUInt32(header);
             bool isWhole = at + RecordHeader <= pageEnd;
             // A standby writes only what it receives, so the rest of its last page can be old WAL of a recycled segment.
-            if (length < RecordHeader || (isWhole && previous != 0 && BitConverter.ToUInt64(header, 8) != previous)) return at;
+            if (length < RecordHeader || (isWhole && previous != 0 && BitConverter.ToUInt64(header[8..]) != previous)) return at;
             if (isWhole && length == RecordHeader && header[16] == SwitchInfo && header[17] == 0) return start + segmentSize;
             (previous, at) = (at, Align(at + length));
         }

@@ -62,6 +62,27 @@ public sealed class WalFilesTests
     }
 
     [Fact]
+    public async Task Segment_switch_on_an_abandoned_timeline_does_not_count()
+    {
+        await using TestInstance former = await TestInstance.PrimaryAsync("a");
+        await using TestInstance promoted = await TestInstance.StandbyOfAsync(former, "b");
+        ControlData control = await promoted.ControlAsync();
+        Lsn shared = await WriteAsync(former, 100);
+        await promoted.UntilAsync(status => status.ReplayLsn is { } replayed && replayed >= shared);
+        await promoted.PromoteAsync();
+        await former.SqlAsync("SELECT pg_switch_wal()");
+        Lsn last = await WriteAsync(promoted, 200_000);
+        await promoted.StopAsync(StopMode.Immediate);
+        var wal = new WalFiles(promoted.Settings.DataDir, control);
+        Lsn? end = wal.EndAfter(last);
+
+        string segment = Path.Combine("pg_wal", Divergence.SegmentName(control.CheckpointTimeline, shared, control.WalSegmentSizeBytes));
+        File.Copy(Path.Combine(former.Settings.DataDir, segment), Path.Combine(promoted.Settings.DataDir, segment), overwrite: true);
+
+        Assert.Equal(end, wal.EndAfter(last));
+    }
+
+    [Fact]
     public async Task Newer_wal_beside_an_older_clean_shutdown_does_not_count()
     {
         await using TestInstance server = await TestInstance.PrimaryAsync("a");
