@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace Patroni.Raft.Raft.Node;
 
 /// <summary>
@@ -11,7 +13,13 @@ internal sealed class CommitNews(TimeSpan limit, CancellationToken cancellation)
 
     /// <summary>Where one proposal follows the other, each brings the news of the last, and a timer for every commit would only delay them.</summary>
     private static readonly TimeSpan LongestPause = TimeSpan.FromMilliseconds(8);
+
+    /// <summary>A timer of 1 ms takes up to a tick of the kernel, which is often 4 ms. The few commits of a failover are announced without it.</summary>
+    private const int ImmediateRounds = 16;
+    private static readonly TimeSpan ImmediatePeriod = TimeSpan.FromMilliseconds(250);
     private TimeSpan pause = NextProposal;
+    private long periodStart;
+    private int roundsInPeriod;
     private int proposing;
     private int isNew;
     private int isTelling;
@@ -40,7 +48,8 @@ internal sealed class CommitNews(TimeSpan limit, CancellationToken cancellation)
         {
             while (Volatile.Read(ref isNew) == 1)
             {
-                await Task.Delay(pause, CancellationToken.None);
+                // Yields in any case, so that the proposer gets its answer first.
+                await Task.Delay(NextPause(), CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
                 // A round that began before a commit does not tell of it.
                 Interlocked.Exchange(ref isNew, 0);
                 if (Volatile.Read(ref proposing) == 0)
@@ -57,6 +66,16 @@ internal sealed class CommitNews(TimeSpan limit, CancellationToken cancellation)
             Interlocked.Exchange(ref isTelling, 0);
         }
         while (Volatile.Read(ref isNew) == 1 && Interlocked.Exchange(ref isTelling, 1) == 0);
+    }
+
+    private TimeSpan NextPause()
+    {
+        if (Stopwatch.GetElapsedTime(periodStart) >= ImmediatePeriod)
+        {
+            (periodStart, roundsInPeriod) = (Stopwatch.GetTimestamp(), 0);
+        }
+
+        return ++roundsInPeriod <= ImmediateRounds ? TimeSpan.Zero : pause;
     }
 
     private async Task TellOnceAsync(ConsensusRun run)
