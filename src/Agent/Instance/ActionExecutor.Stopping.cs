@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
@@ -19,6 +20,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// <content>Stops PostgreSQL, for good, for a heir, or to start it again.</content>
 public sealed partial class ActionExecutor
 {
+    private const int SettleMs = 50;
     private static readonly TimeSpan HungStopLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan LastStopLimit = TimeSpan.FromSeconds(1);
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
@@ -55,6 +57,7 @@ public sealed partial class ActionExecutor
         interrupts = true;
         progress("stopping PostgreSQL");
         if (postmaster is not null) await (hook = RunBeforeStopAsync(context, cancellation));
+        if (mayHandOver && !isPrepared && context is { Status.InRecovery: false, State.Handover: not null }) await SettleAsync();
         TimeSpan patience = limit
             ?? (mayHandOver && HandoverRules.StopLimitMs(context.State, self) is { } limitMs
                 ? TimeSpan.FromMilliseconds(limitMs)
@@ -77,6 +80,15 @@ public sealed partial class ActionExecutor
         FenceReport fence = await instance.Controller.FenceAsync(FenceLimit);
         string why = stop is StopResult.Refused refused ? refused.Reason : late;
         return new(fence.Proof is null ? $"{why}, and {fence.Left} could not be killed" : $"{why} and was killed");
+    }
+
+    /// <summary>Ends the agent's own session and commits its report while clients can still write, so that neither competes with the shutdown.</summary>
+    private async Task SettleAsync()
+    {
+        long beganMs = BootClock.NowMs;
+        await Task.WhenAny(Task.Run(async () => await instance.Reader.DisconnectAsync()), Task.Delay(SettleMs));
+        while (CurrentState?.Invoke().Members.GetValueOrDefault(self) is { Report.State: PostgresState.Running } && BootClock.NowMs - beganMs < SettleMs)
+            await Task.Delay(1);
     }
 
     private async Task CheckpointAsync(CancellationToken cancellation)

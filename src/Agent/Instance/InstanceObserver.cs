@@ -151,7 +151,8 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         directory.BeginLook();
         if (postmaster is null)
         {
-            VerifiedStopped? proof = instance.Controller.VerifyStopped(out InstanceProcesses left);
+            InstanceProcesses left = new([], null);
+            VerifiedStopped? proof = instance.Controller.RecentlyStopped ?? instance.Controller.VerifyStopped(out left);
             // What cannot be seen now is neither stopped nor left over: who decided by such a look would kill what is healthy.
             while (left is { All.IsEmpty: true, ForeignPostmaster: null, Unknown: not null })
             {
@@ -178,7 +179,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             await directory.LookBelowAsync(postmaster, actionNumber, cancellation);
             return Refused(actionNumber, began, last.View);
         }
-        StatusResult result = await instance.Reader.ReadAsync(StatusLimit);
+        StatusResult result = IsBeingStopped(postmaster)
+            ? new StatusResult.NotAccepting(ServerPhase.ShuttingDown, "the database system is shutting down")
+            : await instance.Reader.ReadAsync(StatusLimit);
         await directory.LookBelowAsync(postmaster, actionNumber, cancellation);
         if (result is StatusResult.Answered answer)
         {
@@ -189,6 +192,10 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
             ? Refused(actionNumber, began, refusing)
             : NotAnswering(actionNumber, began, postmaster, result);
     }
+
+    /// <summary>The postmaster forks a process to refuse each connection, and its shutdown waits for that process.</summary>
+    private bool IsBeingStopped(Postmaster postmaster) =>
+        IsActionRunning() && PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Stopping } file && file.Pid == postmaster.Pid;
 
     /// <summary>A postmaster that an operator starts runs before it has written postmaster.pid. It must not be fenced as a remnant.</summary>
     private async Task<bool> AwaitPostmasterAsync(CancellationToken cancellation)

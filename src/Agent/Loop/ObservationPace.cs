@@ -1,6 +1,9 @@
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Loop;
 
@@ -31,6 +34,13 @@ public static class ObservationPace
     public static bool IsSteady(Decision decision, NodeView view, long sameForMs) =>
         decision.IsSteady || (decision.Effects.IsEmpty && !view.IsBusy && sameForMs >= LongRestMs
             && (view.Server is ServerStopped || (view.Server is StandbyServer && decision.IsTrouble)));
+
+    /// <summary>
+    /// The process ID of the WAL receiver, if this member may be the candidate of a switchover. That process exits right after the primary's shutdown
+    /// checkpoint. A look at that moment lets the candidate stand as soon as the election opens.
+    /// </summary>
+    public static int? AwaitedReceiver(ClusterState state, NodeName self, WalReceiver? receiver) =>
+        state.Handover is { } request && (request.Candidate ?? self) == self && receiver is { IsStreaming: true } ? receiver.Pid : null;
 
     /// <summary>The pause between two looks.</summary>
     /// <param name="isSteady">Whether nothing is going on.</param>

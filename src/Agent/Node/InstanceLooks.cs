@@ -1,14 +1,17 @@
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Node;
 
 /// <summary>The latest look at PostgreSQL, and the pace of the looks.</summary>
-internal sealed class InstanceLooks(Voter voter, InstanceObserver observer)
+internal sealed class InstanceLooks(Voter voter, InstanceObserver observer) : IDisposable
 {
     private const long SynchronousLookMs = 1_000;
+    private readonly ExitAlarm receiverExit = new(observer.Trigger);
     private volatile Observation? latest;
     private volatile bool isSteady;
 
@@ -22,6 +25,12 @@ internal sealed class InstanceLooks(Voter voter, InstanceObserver observer)
 
     /// <summary>Looks again at once.</summary>
     public void Trigger() => observer.Trigger();
+
+    /// <summary>Looks again when the process of <see cref="ObservationPace.AwaitedReceiver"/> exits. For the thread of the turns.</summary>
+    public void AwaitLastWal(ClusterState state, Observation seen) =>
+        receiverExit.Watch(ObservationPace.AwaitedReceiver(state, voter.Self, seen.Status?.Receiver));
+
+    public void Dispose() => receiverExit.Dispose();
 
     /// <summary>Looks until the agent ends.</summary>
     /// <param name="actionNumber">See <see cref="ActionSlot.Number"/>.</param>

@@ -58,6 +58,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
         Carry(output, view);
         parts.Looks.IsSteady = ObservationPace.IsSteady(decision, view, now - status.RuleSinceMs) && !State.Sync.Progress.IsMoving;
         parts.Remote.WatchSender(view, seen);
+        parts.Looks.AwaitLastWal(view.State, seen);
         status.Publish(output, State, seen, look.ServerVersion);
         if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
         // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.
@@ -113,7 +114,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
                 // The next holder takes the addresses at once. Their end here wakes the node.
                 if (!parts.Addresses.AreGone(view.NowMs, view.State.Settings.TtlMs)) break;
                 // What was looked at may be older than what others started since.
-                if (parts.Instance.Controller.VerifyStopped() is { IsCurrent: true }) Carry(core.Step(new ProvenStopped(release.Command)), view);
+                if ((parts.Instance.Controller.RecentlyStopped ?? parts.Instance.Controller.VerifyStopped()) is { IsCurrent: true })
+                    Carry(core.Step(new ProvenStopped(release.Command)), view);
                 else parts.Looks.Trigger();
                 break;
             case RunAction when parts.Fencing.IsFencing:

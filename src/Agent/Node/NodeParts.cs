@@ -128,6 +128,7 @@ internal sealed class NodeParts : IAsyncDisposable
         DataProbe.Dispose();
         Watchdog.Dispose();
         Rounds.Dispose();
+        Looks.Dispose();
         await Instance.DisposeAsync();
     }
 

@@ -15,6 +15,7 @@ public sealed partial class InstanceController : IDisposable
     private static readonly TimeSpan ScanPause = TimeSpan.FromMilliseconds(1);
     private const int LongestPauseMs = 16;
     private static readonly TimeSpan ReadyPoll = TimeSpan.FromMilliseconds(3);
+    private static readonly TimeSpan RecentProof = TimeSpan.FromMilliseconds(10);
     private const int LogRead = 16 * 1024;
     private static readonly TimeSpan CollectorLimit = TimeSpan.FromSeconds(1);
 
@@ -28,6 +29,7 @@ public sealed partial class InstanceController : IDisposable
     private Postmaster? current;
     // The thread that waits for the exit can learn of it later than a fence does.
     private volatile Postmaster? fenced;
+    private volatile VerifiedStopped? lastProof;
     private Task trimming = Task.CompletedTask;
     private long launches;
 
@@ -290,6 +292,13 @@ public sealed partial class InstanceController : IDisposable
     /// <summary>The same; with what was found by the last scan.</summary>
     public VerifiedStopped? VerifyStopped(out InstanceProcesses left) => TryVerify(out left);
 
+    /// <summary>
+    /// The proof of the last 10 ms, unless a later verification has failed. The steps of a switchover follow each other so closely that further scans would
+    /// only lengthen the outage. Not for work that changes the data directory.
+    /// </summary>
+    public VerifiedStopped? RecentlyStopped =>
+        Current is null && lastProof is { IsCurrent: true } proof && proof.Age < RecentProof ? proof : null;
+
     private VerifiedStopped? TryVerify(out InstanceProcesses left)
     {
         using ProcessTable table = new();
@@ -359,9 +368,9 @@ public sealed partial class InstanceController : IDisposable
         left = Scan(table);
         // A process can be born behind the cursor of one pass over /proc by a parent that dies before the cursor reaches it: hence two.
         if (left.IsEmpty) left = Scan(table);
-        if (!left.IsEmpty || launches % 2 != 0 || launches != Launches) return null;
+        if (!left.IsEmpty || launches % 2 != 0 || launches != Launches) return lastProof = null;
         home.Forget();
-        return new(this, launches, DataDir);
+        return lastProof = new(this, launches, DataDir);
     }
 
     internal static SignalResult Send(Postmaster postmaster, int signal) => postmaster.Watch.Signal(signal) switch

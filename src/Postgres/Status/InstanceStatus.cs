@@ -113,6 +113,9 @@ public sealed record WalReceiver(string State, string? Slot, string? SenderHost,
     /// </summary>
     public Lsn? LatestEndLsn { get; init; }
 
+    /// <summary>The process ID of the WAL receiver.</summary>
+    public int Pid { get; init; }
+
     /// <summary>Whether WAL flows.</summary>
     public bool IsStreaming => State == "streaming";
 }

@@ -59,6 +59,9 @@ public sealed class StatusReader : IAsyncDisposable
         }
     }
 
+    /// <summary>Closes the connection unless a call is using it. The next call opens a new one.</summary>
+    public ValueTask DisconnectAsync() => Interlocked.Exchange(ref session, null)?.DisposeAsync() ?? ValueTask.CompletedTask;
+
     private async Task<StatusResult> ReadCoreAsync(long begin, CancellationToken cancellation)
     {
         for (int attempt = 0; ; attempt++)

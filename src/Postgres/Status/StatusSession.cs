@@ -160,7 +160,7 @@ internal sealed class StatusSession : IAsyncDisposable
           pg_catalog.current_setting('max_prepared_transactions')::int, pg_catalog.current_setting('max_locks_per_transaction')::int,
           c.checkpoint_lsn::text, pg_catalog.current_setting('wal_level'),
           pg_catalog.current_setting('port')::int, pg_catalog.current_setting('listen_addresses'),
-          w.latest_end_lsn::text, x.r AND pg_catalog.current_setting('recovery_min_apply_delay') <> '0'
+          w.latest_end_lsn::text, x.r AND pg_catalog.current_setting('recovery_min_apply_delay') <> '0', w.pid
         FROM (SELECT pg_catalog.pg_is_in_recovery() AS r) x
           CROSS JOIN pg_catalog.pg_control_system() s CROSS JOIN pg_catalog.pg_control_checkpoint() c CROSS JOIN pg_catalog.pg_control_recovery() m
           LEFT JOIN pg_catalog.pg_stat_wal_receiver w ON true
@@ -272,7 +272,7 @@ internal sealed class StatusSession : IAsyncDisposable
         WalReceiver? receiver = reader.IsDBNull(13) ? null : new(reader.GetString(13), Text(reader, 14), Text(reader, 15),
             reader.IsDBNull(16) ? null : reader.GetInt32(16), reader.IsDBNull(17) ? TimelineId.Unknown : new((uint)reader.GetInt32(17)),
             Position(reader, 18)?.As<FlushEnd>())
-        { LatestEndLsn = Position(reader, 31) };
+        { LatestEndLsn = Position(reader, 31), Pid = reader.GetInt32(33) };
         return new()
         {
             PostmasterStartTime = new DateTimeOffset(reader.GetDateTime(0)),

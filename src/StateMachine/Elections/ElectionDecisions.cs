@@ -19,9 +19,6 @@ namespace Patroni.Raft.StateMachine.Elections;
 /// <summary>Decides whether and with which WAL position a member stands in a leader election.</summary>
 internal static class ElectionDecisions
 {
-    /// <summary>How long a former primary that is not meant to win stays stopped. An election usually ends sooner.</summary>
-    internal const long YieldMs = 400;
-
     internal static Decision WhenVacant(NodeView view, Vacancy vacancy)
     {
         // Who may not lead and stands all the same says what it has, and cannot win.
@@ -63,6 +60,8 @@ internal static class ElectionDecisions
             return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
 
         if (RaceBackoff(view, vacancy) is { } backoff) return backoff;
+        if (YieldRules.StandsAside(view))
+            return Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover");
 
         switch (view.Server)
         {
@@ -116,16 +115,23 @@ internal static class ElectionDecisions
     /// Whether only this member can win, after a clean shutdown of the primary. No WAL follows the shutdown checkpoint until this
     /// member is promoted, so the member need not disconnect once it has that checkpoint.
     /// </summary>
-    private static bool IsSoleCandidate(NodeView view, Vacancy vacancy) =>
-        vacancy is { Reason: VacancyReason.Switchover, RequiredLsn.IsValid: true, Former: null } && vacancy.Candidate == view.Self
-        && !view.State.IsStandbyCluster;
+    private static bool IsSoleCandidate(NodeView view, Vacancy vacancy) => YieldRules.SoleCandidate(view.State, vacancy) == view.Self;
+
+    /// <summary>Whether this member must check its WAL position again before it can stand.</summary>
+    internal static bool NeedsLook(NodeView view) =>
+        view is { SeenBeforeVacancy: true, State.Vacancy: { } vacancy } && !YieldRules.StandsAside(view) && view.Server switch
+        {
+            ServerStopped => !Yields(view, vacancy),
+            StandbyServer seen => !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)),
+            _ => true,
+        };
 
     private static bool HasReplayedShutdown(NodeView view, Vacancy vacancy, StandbyServer server) =>
         server.Timeline == view.State.LatestPromotion?.Timeline && server.ReplayLsn > vacancy.RequiredLsn && server.EndOfWal > vacancy.RequiredLsn;
 
     /// <summary>A former primary that starts after the election can follow the winner at once, and takes no resources from the promotion.</summary>
     private static bool Yields(NodeView view, Vacancy vacancy) =>
-        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.Observed.Raft.Timers.VacancyAtMs < YieldMs
+        vacancy.FormerHolder == view.Self && vacancy.LastFruitlessIndex == 0 && view.NowMs - view.Observed.Raft.Timers.VacancyAtMs < YieldRules.YieldMs
         && (vacancy.Candidate is { } candidate
             ? vacancy.Reason == VacancyReason.Switchover && candidate != view.Self
             : vacancy.Reason == VacancyReason.StartFailed);

@@ -11,7 +11,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Poolers;
-using Patroni.Raft.StateMachine.Primary;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -223,9 +223,9 @@ public sealed partial class NodeCore
         if (view.Observed.Failsafe.Promise is { } promise) At(promise.UntilMs);
         if (FailsafeRules.RoundDueMs(view, next.Failsafe) is var round && round > now) At(round);
         if (seen.Directory.DiskProbe.IsLate(now) || seen.Raft.DiskProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
-        if (state.Vacancy?.FormerHolder == self && view.Observed.Raft.Timers.VacancyAtMs + ElectionDecisions.YieldMs is var starts && starts > now) At(starts);
+        if ((state.Vacancy?.FormerHolder == self || YieldRules.StandsAside(view))
+            && view.Observed.Raft.Timers.VacancyAtMs + YieldRules.YieldMs is var starts && starts > now) At(starts);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
-        if (SwitchoverDecisions.AwaitsLastWal(view)) At(now + SwitchoverDecisions.LastWalLookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.
         if (!seen.Sync.IsReaching && Watched(view) is not null) At(PledgeRules.DueMs(view, next.Pledges.Contact));

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -33,13 +35,17 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         if (IsRegistered) effects.Add(new ConfirmName());
         if (hasPostgres) AddPreparations(effects);
         effects.AddRange(Safeguards);
-        effects.AddRange(Proposals);
+        // A report ahead of a release would delay the election by one round of replication.
+        bool releases = Decided.Any(static effect => effect is GiveAway);
+        bool Waits(Proposal proposal) => releases && proposal.Command is TouchMember;
+        effects.AddRange(Proposals.Where(proposal => !Waits(proposal)));
         foreach (Effect effect in Decided)
         {
             effects.Add(effect is RunAction run && FencingDecisions.NeedsWatchdog(run.Action, View.State.Settings)
                 ? run with { NeedsWatchdog = true }
                 : effect);
         }
+        effects.AddRange(Proposals.Where(Waits));
         if (Asks is { } round) effects.Add(new AskForPromises(round, SlotPositions.WithoutQuorum(View)));
         if (Reaches is { } node) effects.Add(new ReachHost(node));
         if (hasPostgres) AddMaintenance(effects);
@@ -74,9 +80,8 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
     private bool NeedsLook()
     {
         long lookedMs = View.Observed.Postgres.LookedMs;
-        return View.SeenBeforeVacancy || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
+        return ElectionDecisions.NeedsLook(View) || StallRules.NeedsLook(View, lookedMs) || RoutineProposals.NeedsLook(View, lookedMs)
             || ArchiveFailoverDecisions.NeedsLook(View)
-            || (SwitchoverDecisions.AwaitsLastWal(View) && View.NowMs - lookedMs >= SwitchoverDecisions.LastWalLookMs)
             || (View.Memory.Task is { IsOpen: true, Task.Kind: TaskKind.Verify or TaskKind.FetchManifest } && View.NowMs - lookedMs >= OperationRules.LookMs);
     }
 }

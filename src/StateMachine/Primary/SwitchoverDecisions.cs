@@ -18,17 +18,6 @@ internal static class SwitchoverDecisions
     /// <summary>A stopped primary has sent all its WAL, so only the candidate's report is missing. Clients wait meanwhile.</summary>
     private const long LastReportMs = 2_000;
 
-    /// <summary>How often a candidate checks its WAL position while the primary stops, in milliseconds.</summary>
-    internal const long LastWalLookMs = 10;
-
-    /// <summary>
-    /// Whether this member is the named candidate and still streams from a primary that is stopping. A candidate that has seen the shutdown checkpoint
-    /// when the election opens can stand at once.
-    /// </summary>
-    internal static bool AwaitsLastWal(NodeView view) =>
-        view is { Server: StandbyServer { IsStreaming: true }, State: { Handover.Candidate: { } candidate, Leader: { } leader } } && candidate == view.Self
-        && view.State.Members.GetValueOrDefault(leader) is { Presence: MemberPresence.Alive, Report.State: PostgresState.Stopping };
-
     /// <summary>
     /// Whether a primary that was killed during its shutdown still hands over. It does so for <c>primary_stop_timeout</c> and for an operator's
     /// failover, if the candidate is synchronous or, in asynchronous mode, has all recorded WAL. Otherwise the primary is started again.

@@ -28,7 +28,7 @@ internal static class ReplicaDecisions
         if (lease.Epoch.Generation != view.State.Generation) return FollowFormerGeneration(view, lease);
         if (view.State.Leadership is not Led led)
         {
-            return view.Server is StandbyServer { Upstream: not null } && !RetryRules.FailedHere(view, ActionKind.Follow)
+            return view.Server is StandbyServer { Upstream: not null } && !RetryRules.FailedHere(view, ActionKind.Follow) && !YieldRules.StandsAside(view)
                 ? CommonDecisions.Detach(NodeRule.FollowDetach, $"disconnecting replication until the promotion of {lease.Holder} is recorded")
                 : Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to be promoted");
         }

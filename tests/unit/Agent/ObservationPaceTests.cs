@@ -1,8 +1,11 @@
 using Patroni.Raft.Agent.Loop;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.StateMachine;
 using Xunit;
 
@@ -40,5 +43,21 @@ public sealed class ObservationPaceTests
         Assert.Equal("leader.apply-first", waits.Rule);
         Assert.False(ObservationPace.IsSteady(waits, applies, 1_000));
         Assert.True(ObservationPace.IsSteady(waits, applies, 10_000));
+    }
+
+    [Theory]
+    [InlineData("b", "streaming", 4711)]
+    [InlineData(null, "streaming", 4711)]
+    [InlineData("c", "streaming", null)]
+    [InlineData("b", "starting", null)]
+    public void Possible_candidate_watches_its_wal_receiver_during_a_switchover(string? candidate, string state, int? watched)
+    {
+        TestCluster cluster = TestCluster.Led("a", "b", "c");
+        var receiver = new WalReceiver(state, null, null, null, new(1), null) { Pid = 4711 };
+        Assert.Null(ObservationPace.AwaitedReceiver(cluster.State, new("b"), receiver));
+
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, new("a"), TestCluster.Name(candidate), null, null));
+
+        Assert.Equal(watched, ObservationPace.AwaitedReceiver(cluster.State, new("b"), receiver));
     }
 }

@@ -38,6 +38,20 @@ public sealed class StoppedProofTests : IDisposable
     }
 
     [Fact]
+    public void Recent_proof_ends_with_a_failed_verification_and_with_time()
+    {
+        using InstanceController revived = Controller(Nothing, Nothing, Backend);
+        Assert.NotNull(revived.VerifyStopped());
+        Assert.Null(revived.VerifyStopped());
+        Assert.Null(revived.RecentlyStopped);
+
+        using InstanceController stopped = Controller(Nothing);
+        Assert.Null(stopped.RecentlyStopped);
+        Assert.True(SpinWait.SpinUntil(() => stopped.VerifyStopped() is { } proof && stopped.RecentlyStopped == proof, TimeSpan.FromMinutes(1)));
+        Assert.True(SpinWait.SpinUntil(() => stopped.RecentlyStopped is null, TimeSpan.FromMinutes(1)));
+    }
+
+    [Fact]
     public void Nothing_is_launched_beside_what_only_the_second_scan_finds()
     {
         using InstanceController missed = Controller(Nothing, Backend);

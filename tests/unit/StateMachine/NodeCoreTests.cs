@@ -124,19 +124,6 @@ public sealed class NodeCoreTests
         Assert.Equal(reported, core.Step(seen).View!.Report.State);
     }
 
-    [Theory]
-    [InlineData("a", PostgresState.Stopping, true)]
-    [InlineData("a", PostgresState.Running, false)]
-    [InlineData("c", PostgresState.Stopping, false)]
-    public void Candidate_watches_its_wal_position_while_the_primary_stops(string candidate, PostgresState primary, bool looksAgain)
-    {
-        TestCluster led = TestCluster.Led("b", "a", "c");
-        led.Accept(new RequestHandover(HandoverKind.Switchover, null, new(candidate), null, null));
-        led.Accept(new TouchMember(new("b"), TestCluster.Report("b") with { State = primary }));
-        NodeObservation seen = Look(5_000, new StandbyServer(new(1), new(1_000), new(1_000), new("b"), true, []), view => view.WithState(led.State));
-        Assert.Equal(looksAgain, core.Step(seen with { NowMs = 5_020 }).Effects.Contains(new LookAgain()));
-    }
-
     [Fact]
     public void Cancelled_failover_does_not_kill_the_restarted_primary_before_the_cancellation_is_applied()
     {
@@ -270,6 +257,18 @@ public sealed class NodeCoreTests
         Assert.Equal(100_001, DueMs());
         vacant.Accept(new PatchConfig("""{"pause":true}""", 0));
         Assert.Equal(patience, DueMs());
+    }
+
+    [Fact]
+    public void Report_does_not_queue_ahead_of_a_release()
+    {
+        Prove(5_000);
+        core.Step(Look(5_050));
+
+        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world.WithShutdownRequested(true)));
+
+        Assert.Collection(stopped.Effects.Where(static effect => effect is GiveAway or Proposal { Command: TouchMember }),
+            static first => Assert.IsType<GiveAway>(first), static second => Assert.IsType<Proposal>(second));
     }
 
     [Fact]

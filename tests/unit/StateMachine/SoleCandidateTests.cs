@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -30,6 +31,45 @@ public sealed class SoleCandidateTests
         cluster.Accept(cluster.Stand("b", 1900));
         Assert.Null(cluster.State.Vacancy!.Candidate);
         Assert.Equal("election.detach", Decide("b", 1900, 1900, isOld: false));
+    }
+
+    [Theory]
+    [InlineData(399, "a", "election.yield", "follow.wait")]
+    [InlineData(400, "a", "election.detach", "follow.detach")]
+    [InlineData(0, "b", "election.detach", "follow.detach")]
+    public void Other_standby_stays_connected_briefly_and_only_to_the_stopped_primary(long afterMs, string upstream, string vacant, string elected)
+    {
+        ReportStopped();
+        Assert.Equal(vacant, OtherStandby(afterMs, upstream));
+        cluster.Accept(cluster.Stand("b", 2100));
+        Assert.Equal(elected, OtherStandby(afterMs, upstream));
+    }
+
+    [Fact]
+    public void Other_standby_disconnects_at_once_when_the_candidate_declines()
+    {
+        ReportStopped();
+        cluster.Accept(cluster.Decline("b"));
+        Assert.Equal("election.detach", OtherStandby(0, "a"));
+    }
+
+    [Fact]
+    public void Other_standby_disconnects_at_once_when_its_upstream_runs() => Assert.Equal("election.detach", OtherStandby(0, "a"));
+
+    [Fact]
+    public void Other_standby_disconnects_at_once_in_synchronous_mode()
+    {
+        ReportStopped();
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":true}""", 0));
+        Assert.Equal("election.detach", OtherStandby(0, "a"));
+    }
+
+    private void ReportStopped() => cluster.Accept(new TouchMember(new("a"), TestCluster.Report("a") with { State = PostgresState.Stopped }));
+
+    private string OtherStandby(long afterMs, string upstream)
+    {
+        var server = new StandbyServer(new(1), new(2100), new(2100), new NodeName(upstream), false, []);
+        return NodeDecisions.Decide(TestCluster.Marked(cluster.View(new("c"), server)).WithVacancyAtMs(5_000).WithNowMs(5_000 + afterMs)).Rule.Id;
     }
 
     private string Decide(string name, ulong received, ulong replayed, bool isOld)

@@ -1,0 +1,26 @@
+namespace Patroni.Raft.Postgres.Processes;
+
+/// <summary>Calls back when a chosen process exits. For one thread.</summary>
+/// <param name="exited">Called on any thread, once for each process.</param>
+public sealed class ExitAlarm(Action exited) : IDisposable
+{
+    private ProcessWatch? watch;
+    private int? watched;
+
+    /// <summary>Watches a process in place of the previous one. A process that is already gone is reported at once.</summary>
+    /// <param name="pid">Null for none.</param>
+    public void Watch(int? pid)
+    {
+        if (pid == watched) return;
+        watch?.Dispose();
+        watch = null;
+        watched = pid;
+        if (pid is null) return;
+        watch = ProcessWatch.TryOpen(pid.Value);
+        if (watch is null) exited();
+        else _ = watch.Exited.ContinueWith(_ => exited(), TaskScheduler.Default);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => Watch(null);
+}
