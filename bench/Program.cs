@@ -25,7 +25,7 @@ const string Usage = """
       --raw FILE                  where raw numbers are appended, one JSON object a line (default: bench-raw.jsonl)
 
     With --only load (0 omits a row):
-      --idle-switchovers N        switchovers without load (default 10)
+      --idle-switchovers N        switchovers without load (default 50)
       --switchovers N             switchovers under load (default 10)
       --kills N                   kills of the postmaster under load, in asynchronous and again in synchronous mode (default 3)
       --bootstraps N              new clusters whose primary's host crashes at once (default 5)
@@ -125,7 +125,7 @@ try
 
     if (only is ["load"])
     {
-        var counts = new LoadOptions(Number("idle-switchovers", 10), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
+        var counts = new LoadOptions(Number("idle-switchovers", 50), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
             Number("crashes", 15), Number("baseline-runs", 3), Number("patroni-crashes", 1), Number("scale", 30), Number("wal-mib", 64));
         exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
     }

@@ -6,7 +6,7 @@ namespace Patroni.Raft.Bench.Load;
 internal sealed record LoadOptions(
     int IdleSwitchovers, int Switchovers, int Kills, int Bootstraps, int Crashes, int BaselineRuns, int PatroniCrashes, int Scale, int WalMib);
 
-/// <summary>Measures write outages under load and their worst case, one system after the other, and prints the table.</summary>
+/// <summary>Measures write outages under load and their worst case, and prints the table.</summary>
 internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> systems, LoadOptions options)
 {
     private const string Plain = "postgres", Patroni = "patroni", Ours = "ours";
@@ -17,7 +17,18 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         "Host crash right after bootstrap, synchronous", "Host crash right after a failover, synchronous",
     ];
 
+    private static readonly ClusterPlan LoadPlan = new(Timing.PatroniLowest)
+    {
+        Adjust = static (_, settings) =>
+        {
+            settings["postgresql"]!["parameters"]!["shared_buffers"] = "1GB";
+            // The default of both systems. Under load, replicas exceed it for moments.
+            settings["bootstrap"]!["dcs"]!["maximum_lag_on_failover"] = 1 << 20;
+        },
+    };
+
     private readonly List<(Row Row, string System, LoadRun? Run)> runs = [];
+    private (Row Row, string System) current;
 
     private enum Row { IdleSwitchover, Switchover, Kill, SynchronousKill, CrashAfterBootstrap, CrashAfterFailover }
 
@@ -28,8 +39,10 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
     {
         try
         {
+            await IdleAsync([.. Systems.Where(static system => system != Patroni)], [], cancellation);
             foreach (var system in Systems)
             {
+                if (system == Patroni) await IdleAsync([Patroni], [], cancellation);
                 await UnderLoadAsync(system, cancellation);
                 await CrashesAsync(system, cancellation);
             }
@@ -42,23 +55,30 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         return runs.Where(static one => one.System == Ours).All(static one => one.Run is { Failure: null, Lost: 0 });
     }
 
+    /// <summary>Starts a cluster for each system, and then switches them over in turn, because the speed of a machine drifts by more than they differ.</summary>
+    private async Task IdleAsync(string[] unstarted, Func<Task>[] switchovers, CancellationToken cancellation)
+    {
+        if (options.IdleSwitchovers == 0) return;
+        if (unstarted is [var system, .. var others])
+        {
+            await OnClusterAsync(system, "idle", LoadPlan, (scenarios, repeat) =>
+                IdleAsync(others, [.. switchovers, () => repeat(Row.IdleSwitchover, 1, () => scenarios.SwitchoverAsync(0))], cancellation), cancellation);
+            return;
+        }
+
+        var count = current.System == Patroni ? Count(Patroni, options.IdleSwitchovers) : options.IdleSwitchovers;
+        for (var i = 0; i < count; i++)
+        {
+            foreach (var switchover in switchovers) await switchover();
+        }
+    }
+
     private async Task UnderLoadAsync(string system, CancellationToken cancellation)
     {
-        if (options is { IdleSwitchovers: 0, Switchovers: 0, Kills: 0 }) return;
-        var plan = new ClusterPlan(Timing.PatroniLowest)
-        {
-            Adjust = static (_, settings) =>
-            {
-                settings["postgresql"]!["parameters"]!["shared_buffers"] = "1GB";
-                // The default of both systems. Under load, replicas exceed it for moments.
-                settings["bootstrap"]!["dcs"]!["maximum_lag_on_failover"] = 1 << 20;
-            },
-        };
+        if (options is { Switchovers: 0, Kills: 0 }) return;
         long walBytes = (long)options.WalMib << 20;
-        await OnClusterAsync(system, "load", plan, async (scenarios, repeat) =>
+        await OnClusterAsync(system, "load", LoadPlan, async (scenarios, repeat) =>
         {
-            await repeat(Row.IdleSwitchover, options.IdleSwitchovers, () => scenarios.SwitchoverAsync(0));
-            if (options is { Switchovers: 0, Kills: 0 }) return;
             await scenarios.FillAsync(options.Scale);
             await repeat(Row.Switchover, options.Switchovers, () => scenarios.SwitchoverAsync(walBytes / 4));
             await repeat(Row.Kill, options.Kills, () => scenarios.KillPostmasterAsync(walBytes));
@@ -96,16 +116,15 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
             Patroni => new PatroniEtcdCluster(workplace, plan),
             _ => new PatroniRaftCluster(workplace, plan, "tcp"),
         };
-        var current = cluster.IsSynchronous ? Row.CrashAfterBootstrap : Row.IdleSwitchover;
+        current = (cluster.IsSynchronous ? Row.CrashAfterBootstrap : name == "idle" ? Row.IdleSwitchover : Row.Switchover, system);
         try
         {
             var scenarios = new LoadScenarios(cluster, workplace);
             await scenarios.BootstrapAsync().WaitAsync(cancellation);
             await work(scenarios, async (row, wanted, measure) =>
             {
-                current = row;
-                var count = (system, row) is (Plain, Row.IdleSwitchover) ? wanted : Count(system, wanted);
-                for (var i = 0; i < count; i++)
+                current = (row, system);
+                for (var i = 0; i < Count(system, wanted); i++)
                 {
                     var run = await measure().WaitAsync(cancellation);
                     runs.Add((row, system, run));
@@ -115,8 +134,8 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         }
         catch (Exception e) when (e is InvalidOperationException or TimeoutException or IOException or NpgsqlException)
         {
-            runs.Add((current, system, null));
-            Tell(system, current, $"failed: {e.Message}");
+            runs.Add((current.Row, current.System, null));
+            Tell(current.System, current.Row, $"failed: {e.Message}");
         }
         finally
         {
@@ -147,7 +166,7 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         foreach (var row in runs.GroupBy(static one => one.Row).OrderBy(static group => group.Key))
         {
             var title = Titles[(int)row.Key];
-            foreach (var cell in row.GroupBy(static one => one.System, static one => one.Run))
+            foreach (var cell in row.GroupBy(static one => one.System, static one => one.Run).OrderBy(cell => Systems.ToList().IndexOf(cell.Key)))
             {
                 LoadRun[] good = [.. cell.OfType<LoadRun>().Where(static run => run.Failure is null)];
                 Console.WriteLine($"| {title} | {NameOf(cell.Key)} | {MedianAndMaximum(good.Select(static run => run.Outage))} "
@@ -157,7 +176,17 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         }
 
         Console.WriteLine();
+        if ((IdleOutages(Ours), IdleOutages(Plain)) is ([_, ..] ours, [_, ..] plain))
+            Console.WriteLine($"The median idle switchover takes {Median(ours) / Median(plain):0.00} times as long as with PostgreSQL alone.\n");
     }
+
+    private double[] IdleOutages(string system) =>
+    [
+        .. runs.Where(one => one is { Row: Row.IdleSwitchover, Run.Failure: null } && one.System == system)
+            .Select(static one => one.Run!.Outage.TotalSeconds).Order(),
+    ];
+
+    private static double Median(double[] sorted) => (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
 
     private string NameOf(string system) =>
         system == Plain ? "PostgreSQL alone" : Report.FirstLine(system == Patroni ? workplace.Patroni : workplace.PatroniRaft, "--version");
@@ -165,6 +194,6 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
     private static string MedianAndMaximum(IEnumerable<TimeSpan> times)
     {
         double[] seconds = [.. times.Select(static time => time.TotalSeconds).Order()];
-        return seconds.Length == 0 ? "- | -" : $"{(seconds[(seconds.Length - 1) / 2] + seconds[seconds.Length / 2]) / 2:0.00} s | {seconds[^1]:0.00} s";
+        return seconds.Length == 0 ? "- | -" : $"{Median(seconds):0.00} s | {seconds[^1]:0.00} s";
     }
 }
