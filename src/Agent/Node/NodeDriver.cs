@@ -113,7 +113,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             case GiveAway release:
                 // The next holder takes the addresses at once. Their end here wakes the node.
                 if (!parts.Addresses.AreGone(view.NowMs, view.State.Settings.TtlMs)) break;
-                // What was looked at may be older than what others started since.
+                // The look may be older than what others started since, so the proof must be recent.
                 if ((parts.Instance.Controller.RecentlyStopped ?? parts.Instance.Controller.VerifyStopped()) is { IsCurrent: true })
                     Carry(core.Step(new ProvenStopped(release.Command)), view);
                 else parts.Looks.Trigger();

@@ -1,6 +1,6 @@
 namespace Patroni.Raft.Postgres.Processes;
 
-/// <summary>Calls back when a chosen process exits. For one thread.</summary>
+/// <summary>Calls back when a chosen process exits. The call is only a hint, and may be missing. For one thread.</summary>
 /// <param name="exited">Called on any thread, once for each process.</param>
 public sealed class ExitAlarm(Action exited) : IDisposable
 {
@@ -16,7 +16,15 @@ public sealed class ExitAlarm(Action exited) : IDisposable
         watch = null;
         watched = pid;
         if (pid is null) return;
-        watch = ProcessWatch.TryOpen(pid.Value);
+        try
+        {
+            watch = ProcessWatch.TryOpen(pid.Value);
+        }
+        catch (OutOfMemoryException)
+        {
+            // No thread can be started, as at the process limit of a container.
+            return;
+        }
         if (watch is null) exited();
         else _ = watch.Exited.ContinueWith(_ => exited(), TaskScheduler.Default);
     }

@@ -19,7 +19,16 @@ internal sealed unsafe class ProcessWatch : IDisposable
         StartTicks = startTicks;
         this.pidfd = pidfd;
         cancelFd = Libc.EventFd(0, Libc.OCloexec);
-        new Thread(Wait, 256 * 1024) { IsBackground = true, Name = $"watch-{pid}" }.Start();
+        try
+        {
+            new Thread(Wait, 256 * 1024) { IsBackground = true, Name = $"watch-{pid}" }.Start();
+        }
+        catch (OutOfMemoryException)
+        {
+            Libc.Close(pidfd);
+            Libc.Close(cancelFd);
+            throw;
+        }
     }
 
     internal int Pid { get; }

@@ -35,8 +35,8 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         if (IsRegistered) effects.Add(new ConfirmName());
         if (hasPostgres) AddPreparations(effects);
         effects.AddRange(Safeguards);
-        // A report ahead of a release would delay the election by one round of replication.
-        bool releases = Decided.Any(static effect => effect is GiveAway);
+        // A report ahead of the release of a switchover would delay the election by one round of replication.
+        bool releases = Decided.Any(static effect => effect is GiveAway { Command.Reason: VacancyReason.Switchover });
         bool Waits(Proposal proposal) => releases && proposal.Command is TouchMember;
         effects.AddRange(Proposals.Where(proposal => !Waits(proposal)));
         foreach (Effect effect in Decided)

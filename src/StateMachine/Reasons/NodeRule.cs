@@ -41,7 +41,7 @@ public sealed class NodeRule
     internal static readonly NodeRule DemotionStopFailed = new("demotion.stop-failed", RuleKind.Trouble);
     internal static readonly NodeRule ElectionPromotionFailed = new("election.promotion-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowCloneFailed = new("follow.clone-failed", RuleKind.Trouble);
-    internal static readonly NodeRule FollowDetachFirst = new("follow.detach-first", RuleKind.Trouble);
+    internal static readonly NodeRule FollowDetachFirst = new("follow.detach-first", RuleKind.Routine);
     internal static readonly NodeRule FollowLowLimits = new("follow.low-limits", RuleKind.Trouble);
     internal static readonly NodeRule FollowNoArchive = new("follow.no-archive", RuleKind.Trouble);
     internal static readonly NodeRule FollowRecordedTimeline = new("follow.recorded-timeline", RuleKind.Trouble);

@@ -26,7 +26,7 @@ internal static class YieldRules
         NodeName? winner = state.Leadership switch
         {
             Vacant { Vacancy: var vacancy } => SoleCandidate(state, vacancy),
-            Elected { Lease: { Former: null } lease } => lease.Holder,
+            Elected { Lease: { Former: null } lease } when !state.IsStandbyCluster => lease.Holder,
             _ => null,
         };
         return winner is not null && winner != view.Self && state.Settings.SynchronousMode == SynchronousMode.Off && state.Sync.Leader is null

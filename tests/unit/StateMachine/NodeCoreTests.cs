@@ -260,12 +260,14 @@ public sealed class NodeCoreTests
     }
 
     [Fact]
-    public void Report_does_not_queue_ahead_of_a_release()
+    public void Report_does_not_queue_ahead_of_the_release_of_a_switchover()
     {
         Prove(5_000);
         core.Step(Look(5_050));
+        cluster.Accept(new RequestHandover(HandoverKind.Switchover, null, new("b"), null, null));
 
-        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world.WithShutdownRequested(true)));
+        NodeOutput stopped = core.Step(Look(5_100, new ServerStopped(), static world => world
+            .WithData((PresentData)world.Data with { ShutDownCleanly = true })));
 
         Assert.Collection(stopped.Effects.Where(static effect => effect is GiveAway or Proposal { Command: TouchMember }),
             static first => Assert.IsType<GiveAway>(first), static second => Assert.IsType<Proposal>(second));

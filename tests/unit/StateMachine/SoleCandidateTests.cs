@@ -64,6 +64,19 @@ public sealed class SoleCandidateTests
         Assert.Equal("election.detach", OtherStandby(0, "a"));
     }
 
+    [Fact]
+    public void Disconnection_after_the_promotion_is_no_problem()
+    {
+        var server = new StandbyServer(new(1), new(2100), new(2100), new NodeName("a"), false, []);
+        var attached = TestCluster.Marked(cluster.View(new("c"), server));
+        cluster.Accept(cluster.Stand("b", 2100));
+        cluster.Promote(2, 1, 2100);
+
+        var decision = NodeDecisions.Decide(attached.WithState(cluster.State));
+
+        Assert.Equal(("follow.detach-first", false), (decision.Rule.Id, decision.IsTrouble));
+    }
+
     private void ReportStopped() => cluster.Accept(new TouchMember(new("a"), TestCluster.Report("a") with { State = PostgresState.Stopped }));
 
     private string OtherStandby(long afterMs, string upstream)
