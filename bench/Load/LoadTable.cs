@@ -55,7 +55,7 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         return runs.Where(static one => one.System == Ours).All(static one => one.Run is { Failure: null, Lost: 0 });
     }
 
-    /// <summary>Starts a cluster for each system, and then switches them over in turn, because the speed of a machine drifts by more than they differ.</summary>
+    /// <summary>Starts a cluster for each system and switches them over in turn, because the speed of a machine drifts.</summary>
     private async Task IdleAsync(string[] unstarted, Func<Task>[] switchovers, CancellationToken cancellation)
     {
         if (options.IdleSwitchovers == 0) return;
