@@ -22,17 +22,17 @@ const string Usage = """
       --idle-seconds N            length of the idle measurement (default 60)
       --load-seconds N            length of each load on the REST API (default 10)
       --lease-seconds N           how long a cluster at its lowest timing is loaded to see whether it keeps its lease (default 60)
-      --raw FILE                  where raw numbers are appended, one JSON object a line (default: bench-raw.jsonl)
+      --raw FILE                  where raw numbers are appended, one JSON object a line; bench/run sets it, and saves them in bench/results/
 
     With --only load (0 omits a row):
       --idle-switchovers N        switchovers without load (default 50)
       --switchovers N             switchovers under load (default 10)
       --kills N                   kills of the postmaster under load, in asynchronous and again in synchronous mode (default 3)
-      --bootstraps N              new clusters whose primary's host crashes at once (default 5)
+      --bootstraps N              new clusters whose primary's host crashes at once (default 5); 0 also omits the further crashes
       --crashes N                 further host crashes in the last of these clusters (default 15)
       --baseline-runs N           upper limit of each count for Patroni, and of the slow rows for PostgreSQL alone (default 3)
       --patroni-crashes N         host crashes of Patroni, which take about a minute each (default 1)
-      --scale N                   scale factor of pgbench (default 30)
+      --scale N                   scale factor of pgbench, also with --only rolling (default 30)
       --wal-mib N                 WAL that pgbench writes before a kill; a quarter of it before a switchover (default 64)
     """;
 

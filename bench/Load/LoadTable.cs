@@ -161,7 +161,8 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         Console.WriteLine($"{Report.Heading(workplace)}. Load is pgbench at scale {options.Scale} with 4 clients and 1 GB of shared buffers. "
             + $"A kill follows {options.WalMib} MiB of WAL, and a switchover a quarter of that. "
             + $"Host crashes use {Timing.PatroniUsual}, and the other rows {Timing.PatroniLowest}.\n");
-        Console.WriteLine("| Scenario | System | Outage, median | Outage, maximum | Succeeded | Lost rows | All standbys stream again, median | Maximum |");
+        Console.WriteLine("| Scenario | System | Outage, median | Outage, maximum | Succeeded | Lost rows | All standbys stream again, median "
+            + "| Stream again, maximum |");
         Console.WriteLine("|---|---|---|---|---|---|---|---|");
         foreach (var row in runs.GroupBy(static one => one.Row).OrderBy(static group => group.Key))
         {
