@@ -39,7 +39,7 @@ public sealed class SoleCandidateTests
     [InlineData(0, "b", "election.detach", "follow.detach")]
     public void Other_standby_stays_connected_briefly_and_only_to_the_stopped_primary(long afterMs, string upstream, string vacant, string elected)
     {
-        ReportStopped();
+        ReportStopped(upstream);
         Assert.Equal(vacant, OtherStandby(afterMs, upstream));
         cluster.Accept(cluster.Stand("b", 2100));
         Assert.Equal(elected, OtherStandby(afterMs, upstream));
@@ -77,7 +77,8 @@ public sealed class SoleCandidateTests
         Assert.Equal(("follow.detach-first", false), (decision.Rule.Id, decision.IsTrouble));
     }
 
-    private void ReportStopped() => cluster.Accept(new TouchMember(new("a"), TestCluster.Report("a") with { State = PostgresState.Stopped }));
+    private void ReportStopped(string name = "a") =>
+        cluster.Accept(new TouchMember(new(name), TestCluster.Report(name) with { State = PostgresState.Stopped }));
 
     private string OtherStandby(long afterMs, string upstream)
     {
