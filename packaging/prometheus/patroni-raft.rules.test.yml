@@ -179,6 +179,30 @@ tests:
               summary: WAL of n1 in a is not being archived
               description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
 
+  - name: the archive has a gap, and one backlog does not shrink
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_archive_gap_files{scope="a",name="n1"}', values: '0 2x10'}
+      - {series: 'patroni_raft_archive_gap_files{scope="a",name="n2"}', values: '0 2x10'}
+      - {series: 'patroni_raft_archive_gap_files{scope="b",name="n1"}', values: '0x8 1 1 0'}
+      - {series: 'patroni_raft_archive_backlog_files{scope="a",name="n1"}', values: '0 7x10'}
+      - {series: 'patroni_raft_archive_backlog_files{scope="a",name="n2"}', values: '0 260-20x10'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: PatroniRaftArchiveGap
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a}
+            exp_annotations:
+              summary: The WAL archive of a has a gap
+              description: "A recovery from an older backup ends at the gap. Take a new base backup. `patroni-raft archive` lists the files."
+      - eval_time: 10m
+        alertname: PatroniRaftArchiveBacklog
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n1}
+            exp_annotations:
+              summary: The WAL backlog of n1 in a does not shrink
+              description: "Point-in-time recovery cannot pass these files. `patroni-raft list` shows the error."
+
   - name: nobody renews a certificate
     interval: 1m
     input_series:

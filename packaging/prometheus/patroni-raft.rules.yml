@@ -101,6 +101,22 @@ groups:
           summary: WAL of {{ $labels.name }} in {{ $labels.scope }} is not being archived
           description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
 
+      - alert: PatroniRaftArchiveGap
+        expr: max by (scope) (patroni_raft_archive_gap_files) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The WAL archive of {{ $labels.scope }} has a gap
+          description: "A recovery from an older backup ends at the gap. Take a new base backup. `patroni-raft archive` lists the files."
+
+      - alert: PatroniRaftArchiveBacklog
+        expr: patroni_raft_archive_backlog_files > 0 and changes(patroni_raft_archive_backlog_files[5m]) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The WAL backlog of {{ $labels.name }} in {{ $labels.scope }} does not shrink
+          description: "Point-in-time recovery cannot pass these files. `patroni-raft list` shows the error."
+
       - alert: PatroniRaftCertificateTrouble
         expr: patroni_raft_certificate_trouble == 1
         for: 5m

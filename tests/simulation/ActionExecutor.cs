@@ -31,7 +31,7 @@ internal sealed class ActionExecutor(World world, SimNode node)
     /// <param name="context">What it was decided from, by which a repetition is judged.</param>
     public void Begin(NodeAction action, string context)
     {
-        var steps = new ActionSteps(world, node);
+        var steps = new ActionSteps(world, node, action.Limits);
         running = new(action, context, steps);
         Continue(running, steps.Of(action).GetEnumerator(), node.Life);
     }
@@ -50,6 +50,7 @@ internal sealed class ActionExecutor(World world, SimNode node)
         ActionKind kind = mine.Action.Kind;
         node.Core.Step(new Ended(new(kind, failure is null, failure ?? "", node.LocalMs, mine.Context)));
         world.Trace.Add(world.Now, node.Name.Value, failure is null ? $"{kind} is done" : $"{kind} failed: {failure}");
+        if (failure is not null) world.Archive.Disturbed($"{kind} failed on {node.Name}: {failure}");
         node.Wake();
         world.Nemesis.Moment(node, "an action's end");
         world.Nemesis.Ended(node, kind);

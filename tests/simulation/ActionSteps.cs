@@ -8,7 +8,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Simulation;
 
 /// <summary>What one action does to PostgreSQL and its data, step by step. Between two steps virtual time passes, and anything may happen.</summary>
-internal sealed class ActionSteps(World world, SimNode node)
+internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits)
 {
     /// <summary>Why the action failed; null while nothing did.</summary>
     public string? Failure { get; private set; }
@@ -25,7 +25,7 @@ internal sealed class ActionSteps(World world, SimNode node)
         PromoteAction promote => Promote(promote.Epoch),
         FollowAction follow => Follow(follow.Upstream, follow.Mark),
         ReconfigureAction change => Reconfigure(change),
-        StopAction stop => Stop(stop.ForHandover),
+        StopAction => Stop(),
         RestartAction restart => Restart(restart),
         RewindAction rewind when rewind.Leader == RemotePrimary.Name => RewindToRemote(rewind.Mark),
         CopySlotsAction copy => CopySlots(copy),
@@ -87,9 +87,11 @@ internal sealed class ActionSteps(World world, SimNode node)
         if (asPrimary) DataOracle.CheckStartsWritable(node);
         if (asPrimary) Pg.IsManaged = true;
         if (asPrimary) Pg.Awaited.Write(node.Core.State.Slots.FeedStandbys);
+        if (!asPrimary) Pg.Archiver.Collect();
+        Pg.Restorer.Start(limits.Archive == ArchiveUse.Never || (limits.Archive == ArchiveUse.IfFast && world.Archive.LongestRestoreMs > limits.HistoryMs));
         Pg.Launch(asPrimary, upstream);
         int life = Pg.Life;
-        long patience = world.Now + 20_000;
+        long patience = world.Now + limits.StartMs;
         while (true)
         {
             yield return Ms(20, 40);
@@ -115,7 +117,9 @@ internal sealed class ActionSteps(World world, SimNode node)
         }
         int life = Pg.Life;
         int failure = world.StepFails() ? Ms(0, 2) : -1;
-        if (failure == 0)
+        int hookMs = world.Archive.Tools.HookMs;
+        if (hookMs > 0) yield return (int)Math.Min(hookMs, SilentMs(limits.PrePromote));
+        if (failure == 0 || hookMs > SilentMs(limits.PrePromote))
         {
             Fail("pre_promote failed");
             yield break;
@@ -131,7 +135,7 @@ internal sealed class ActionSteps(World world, SimNode node)
             yield return Ms(0, 400);
             if (Pg.Life == life) Pg.KillPostmaster(false);
         }
-        long patience = world.Now + (failure == 2 ? Ms(0, 300) : 20_000);
+        long patience = world.Now + (failure == 2 ? Ms(0, 300) : limits.Promotion.TotalMs ?? int.MaxValue), progressedAt = world.Now;
         while (true)
         {
             yield return Ms(10, 30);
@@ -141,7 +145,8 @@ internal sealed class ActionSteps(World world, SimNode node)
                 yield break;
             }
             if (Pg.State == Processes.Primary) yield break;
-            if (world.Now <= patience) continue;
+            if (Pg.Restorer.IsCalling) progressedAt = world.Now;
+            if (world.Now <= patience && world.Now - progressedAt <= SilentMs(limits.Promotion)) continue;
             Fail("PostgreSQL did not leave recovery in time");
             yield break;
         }
@@ -170,23 +175,27 @@ internal sealed class ActionSteps(World world, SimNode node)
         else if (change.AsStandby && Pg.State == Processes.Standby) Pg.Upstream = change.Upstream;
     }
 
-    private IEnumerable<int> Stop(bool forHandover)
+    /// <summary>How long a step without progress may last.</summary>
+    private static long SilentMs(StepLimit limit) => Math.Min(limit.StandstillMs ?? int.MaxValue, limit.TotalMs ?? int.MaxValue);
+
+    private IEnumerable<int> Stop()
     {
-        if (forHandover && Pg.State == Processes.Primary && !Pg.IsHung)
-        {
-            yield return Ms(20, 300);
-            if (Pg.State == Processes.Primary) Pg.Checkpoint();
-        }
+        (int checkpointMs, int hookMs) = world.Archive.Tools;
+        if (hookMs > SilentMs(limits.BeforeStop)) world.Archive.Disturbed($"before_stop is killed on {node.Name}");
+        if (hookMs > 0) yield return hookMs;
         if (!Pg.HasProcesses) yield break;
         int life = Pg.Life;
         if (Pg.State != Processes.Orphans) Pg.BeginStop();
         node.Broken.ReleaseEarly();
-        long patience = world.Now + 4000;
+        Pg.WritesUntil = world.Now + checkpointMs;
+        long totalMs = world.Breaks(Mutation.ShutdownLimited) ? 60_000 : limits.Shutdown.TotalMs ?? int.MaxValue;
+        long patience = Math.Min(Pg.WritesUntil + SilentMs(limits.Shutdown), world.Now + totalMs);
         bool slow = world.StepFails();
+        if (slow) Pg.WritesUntil = patience;
         yield return Ms(20, 600);
         while (Pg.Life == life && Pg.HasProcesses)
         {
-            if (!Pg.IsHung && !slow && Pg.State == Processes.Stopping)
+            if (!Pg.IsHung && !slow && world.Now >= Pg.WritesUntil && Pg.State == Processes.Stopping)
             {
                 Pg.FinishStop();
                 yield break;
@@ -205,7 +214,7 @@ internal sealed class ActionSteps(World world, SimNode node)
 
     private IEnumerable<int> Restart(RestartAction action)
     {
-        foreach (int pause in Stop(action.AsPrimaryUnder is not null)) yield return pause;
+        foreach (int pause in Stop()) yield return pause;
         if (Pg.HasProcesses) yield break;
         Failure = null;
         if (action is { TakesRestored: true, AsPrimaryUnder: { } epoch })
@@ -223,7 +232,7 @@ internal sealed class ActionSteps(World world, SimNode node)
             Fail($"{copy.Leader} does not answer, or has no such slot");
             yield break;
         }
-        foreach (int pause in Stop(false)) yield return pause;
+        foreach (int pause in Stop()) yield return pause;
         if (Pg.HasProcesses) yield break;
         Failure = null;
         Pg.Slots.File = file;

@@ -75,6 +75,9 @@ internal sealed class BrokenRules(World world, SimNode node)
             Mutation.CutOffStandbyLeaderKept => view.WithRemoteOutage(null),
             Mutation.CatchUpSkipped when State.Leadership is Elected =>
                 view.WithState(State with { Events = State.Events.RemoveAll(static record => record.Event is LeaderElected { WalSource: not null }) }),
+            Mutation.StandbysRetainNothing when view.Server is StandbyServer => view.WithState(State with { Archive = null }),
+            Mutation.ArchiveSkipped when State.Leadership is Elected =>
+                view.WithState(State with { Handover = new(HandoverKind.Failover, null, node.Name, null, null, 0) { AcceptsDataLoss = true } }),
             Mutation.NoReadOnlyRestart => view.WithUnrenewedSinceMs(null),
             Mutation.UnguardedLeads => view.WithGuardMissingSinceMs(null),
             Mutation.SetChangedAfterPledge when State.Lease is { Pledges: not null } lease && lease.Holder == node.Name =>

@@ -182,4 +182,12 @@ internal enum Mutation
     HungStandbyLeaderKept,
     /// <summary>In strict mode, the winner is promoted without the WAL that the only other standby has.</summary>
     CatchUpSkipped,
+    /// <summary>No member archives the WAL that a former primary has left.</summary>
+    BacklogAbandoned,
+    /// <summary>The slots of standbys pass the unarchived WAL.</summary>
+    StandbysRetainNothing,
+    /// <summary>A slow <c>restore_command</c> is bypassed without the operator's consent.</summary>
+    ArchiveSkipped,
+    /// <summary>A shutdown is killed after a minute, although it makes progress.</summary>
+    ShutdownLimited,
 }

@@ -89,6 +89,10 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.CutOffStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
         (Mutation.HungStandbyLeaderKept, Plot.StandbyStalls, ["live"]),
         (Mutation.CatchUpSkipped, Plot.CatchUp, ["live"]),
+        (Mutation.BacklogAbandoned, Plot.Slowness, ["gap"]),
+        (Mutation.StandbysRetainNothing, Plot.Archives, ["gap"]),
+        (Mutation.ArchiveSkipped, Plot.Archives, ["skip"]),
+        (Mutation.ShutdownLimited, Plot.Slowness, ["slow"]),
     ];
 
     private static readonly int Seeds =

@@ -40,7 +40,7 @@ internal sealed partial class Nemesis(World world)
     {
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
-        if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades)
+        if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);
@@ -65,6 +65,11 @@ internal sealed partial class Nemesis(World world)
         if (Plot is Plot.Operations or Plot.SiteOperations or Plot.Upgrades)
         {
             Operate();
+            return;
+        }
+        if (world.Archive.IsOn)
+        {
+            ActSlowly();
             return;
         }
         // Liveness is judged with one fault in place and no others.

@@ -18,6 +18,7 @@ internal sealed class NodeFile
         TagsJson = world.Options.Plot == Plot.Standbys ? """{"clonefrom":true}""" : "{}";
         Traits = new()
         {
+            RestoresFromArchive = world.Archive.IsOn,
             FailoverPriority = world.Rng.Chance(0.1) ? world.Rng.Between(1, 3) : 1,
             // Two members must want to remove their data at once before an ignored turn shows.
             UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades)

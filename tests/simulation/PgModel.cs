@@ -62,6 +62,10 @@ internal sealed class PgModel(World world, SimHost host)
     public AwaitedModel Awaited { get; } = new(world);
     public LimitModel Limit { get; } = new(world);
     public SlotModel Slots { get; } = new(world, host);
+    public ArchiverModel Archiver { get; } = new(world, host);
+    public RestoreModel Restorer { get; } = new(world, host);
+    /// <summary>Until when the shutdown checkpoint is being written.</summary>
+    public long WritesUntil { get; set; }
 
     public Processes State { get; private set; }
     /// <summary>Changes with every postmaster, so that nothing ordered of a former one reaches a later one.</summary>
@@ -101,6 +105,7 @@ internal sealed class PgModel(World world, SimHost host)
     /// <summary>Takes content from elsewhere: a new life of the directory.</summary>
     public void Adopt(Wal wal, ulong systemIdentifier)
     {
+        Archiver.Replaced(wal);
         Special = null;
         Incarnation = new(world.Rng.Next() | 1);
         SystemIdentifier = systemIdentifier;
@@ -266,7 +271,7 @@ internal sealed class PgModel(World world, SimHost host)
                 Append("an orphan commits");
                 break;
             // PostgreSQL needs no agent to come to its end. One that waits for it has ended the stop, or killed it, long before.
-            case Processes.Stopping when !IsHung && world.Now - SinceMs > UnattendedStopMs:
+            case Processes.Stopping when !IsHung && world.Now - Math.Max(SinceMs, WritesUntil) > UnattendedStopMs:
                 FinishStop();
                 break;
             case Processes.Stopping when WasWritable && !IsHung && world.Rng.Chance(0.1):
@@ -298,7 +303,8 @@ internal sealed class PgModel(World world, SimHost host)
 
     private void TickStandby()
     {
-        if (world.Now >= PromoteAt)
+        bool restores = world.Archive.IsOn && !IsStreaming && !Restorer.IsExhausted();
+        if (world.Now >= PromoteAt && !restores)
         {
             Promote();
             return;
@@ -309,7 +315,7 @@ internal sealed class PgModel(World world, SimHost host)
         Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
         if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
-        IsStreaming = EndIsKnown && !IsRuined && Upstream is { } name
+        IsStreaming = EndIsKnown && !IsRuined && !restores && Upstream is { } name
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
         IsReverted &= !(IsStreaming && (Incarnation != revertedIncarnation || HasCaughtUp));
@@ -338,6 +344,7 @@ internal sealed class PgModel(World world, SimHost host)
         Control = ControlState.InProduction;
         (MinRecovery, MinRecoveryTimeline) = (Wal.Length, Wal.Timeline);
         SimNode node = world.NodeOf(host.Name)!;
+        world.Archive.CheckPromoted(node);
         world.Catalogs.CheckPromoted(node);
         world.Nemesis.Promoted(node);
     }
@@ -360,6 +367,7 @@ internal sealed class PgModel(World world, SimHost host)
         Branch branch = Wal.Branch;
         branch.End++;
         Wal = new(branch, branch.End);
+        if (world.Archive.IsOn) Archiver.Wrote(Wal);
         world.Data.Wrote(host);
         if (note is not null) world.Trace.Add(world.Now, host.Name.Value, $"{note}: {Wal}");
         world.Oracle.CheckWriters();
@@ -464,7 +472,10 @@ internal sealed class PgModel(World world, SimHost host)
         return [];
     }
 
-    public ServerView Server(long localSinceMs)
+    public ServerView Server(long localSinceMs) =>
+        world.Archive.IsOn && HasProcesses ? Answer(localSinceMs) with { Recovery = Restorer.View } : Answer(localSinceMs);
+
+    private ServerView Answer(long localSinceMs)
     {
         if (IsHung) return new ServerUnresponsive(localSinceMs);
         return State switch

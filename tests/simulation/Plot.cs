@@ -76,4 +76,8 @@ internal enum Plot
     SiteOperations,
     /// <summary>The same for major upgrades, their rollback and their finish.</summary>
     Upgrades,
+    /// <summary>Primaries are lost with their disks while the archive is behind them, or ahead of their standbys.</summary>
+    Archives,
+    /// <summary>Switchovers and restarts with a slow archive, long checkpoints and silent hooks, and without any fault.</summary>
+    Slowness,
 }

@@ -121,6 +121,8 @@ internal sealed class SimNode : SimHost
         remote.Forget();
         marks.Forget();
         Upgrade.Forget();
+        Pg.Restorer.Forget();
+        checkpoints.Preparation = null;
         Promises.Restore();
         Core = new(Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
         if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
@@ -185,6 +187,7 @@ internal sealed class SimNode : SimHost
         Server = Pg.Server(Clock.Local(Pg.SinceMs)),
         Traits = Traits,
         Upgrade = Upgrade.Seen,
+        Archive = Pg.Archiver.Latest,
         Report = report.Now(),
         Raft = new()
         {
@@ -220,6 +223,8 @@ internal sealed class SimNode : SimHost
             Running = executor.Running?.Kind,
             CopiedLeader = executor.Running?.CopiedLeader,
             IsOutdated = fencing,
+            Preparation = checkpoints.Preparation,
+            Interrupts = executor.Running is PromoteAction && Pg.PromoteAt != long.MaxValue,
         },
         Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
         Bootstrap = new() { ConfigJson = world.Options.BootstrapConfigJson, ExpectedPeers = world.Nodes.Count },
@@ -247,6 +252,12 @@ internal sealed class SimNode : SimHost
             PostmasterStartUnixUs = Pg.Server(0) is PrimaryServer or StandbyServer ? Pg.Life + 1 : 0,
             LookedMs = now,
             PortProbe = ports.Latest,
+            ArchivesAlone = world.Archive.IsOn,
+            ArchiveWaiting = Pg.Archiver.Waiting,
+            SegmentBytes = world.Archive.IsOn ? ArchiveModel.SegmentBytes : 0,
+            MajorVersion = 15,
+            TimelineProbe = Pg.Restorer.TimelineProbe,
+            SegmentProbe = Pg.Restorer.SegmentProbe,
         },
     };
 
@@ -348,6 +359,7 @@ internal sealed class SimNode : SimHost
                 if (Pg.Server(0) is ServerStopped) Carry(Core.Step(new ProvenStopped(release.Command)));
                 break;
             case Fence fence:
+                world.Archive.Disturbed($"{Name} is killed");
                 BeginFence(fence.GivesUpStart, ActionContexts.ContextOf(State));
                 break;
             case RefuseRequest:
@@ -378,6 +390,9 @@ internal sealed class SimNode : SimHost
             case RequestFastShutdown:
                 if (Pg.State == Processes.Primary) Pg.BeginStop();
                 break;
+            case PrepareStop order:
+                checkpoints.Prepare(order);
+                break;
             case RequestCheckpoint:
                 checkpoints.Ask();
                 break;
@@ -386,6 +401,8 @@ internal sealed class SimNode : SimHost
                 Begin(run);
                 break;
             case LaunchAction launch:
+                if (launch.Action is RewindAction or CloneAction or RemoveDataAction || (launch.Action is RestartAction && Request == NodeRequest.None))
+                    world.Archive.Disturbed($"{launch.Action.Kind} on {Name}");
                 if (launch.Action.Fulfils(Request)) Request = NodeRequest.None;
                 executor.Begin(launch.Action, ActionContexts.ContextOf(State));
                 break;
@@ -424,6 +441,15 @@ internal sealed class SimNode : SimHost
                 break;
             case ProbeLeader probe:
                 ports.Watch(probe.Target);
+                break;
+            case KeepBacklog backlog:
+                Pg.Archiver.Keep(backlog.Order);
+                break;
+            case ProbeArchive probe:
+                Pg.Restorer.Probe(probe);
+                break;
+            case SuspendRestore restore:
+                Pg.Restorer.Suspend(restore.IsSuspended);
                 break;
             case LookAgain:
                 Wake();

@@ -181,6 +181,17 @@ internal sealed record SimOptions
                 Synchronous = rng.Chance(0.5) && plot == Plot.Stalls,
                 ChaosMs = plot == Plot.Stalls ? 100_000 : 45_000,
             },
+            Plot.Archives or Plot.Slowness => options with
+            {
+                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3}""",
+                DataNodes = 3,
+                Witnesses = 0,
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                Synchronous = rng.Chance(0.5),
+                ChaosMs = 150_000,
+            },
             Plot.CatchUp => options with
             {
                 BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3,"primary_start_timeout":20}""",

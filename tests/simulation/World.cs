@@ -36,6 +36,7 @@ internal sealed class World
         Options = options;
         Trace = new(LinesKept, options.Traced);
         Rng = new(options.Seed);
+        Archive = new(this);
         Oracle = new(this);
         Data = new(this);
         Commits = new(this);
@@ -55,6 +56,7 @@ internal sealed class World
     public Rng Rng { get; }
     public Trace Trace { get; }
     public DecisionRecord Decisions { get; } = new();
+    public ArchiveModel Archive { get; }
     public Oracle Oracle { get; }
     public DataOracle Data { get; }
     public CommitLedger Commits { get; }
@@ -131,10 +133,13 @@ internal sealed class World
         Nemesis.Begin();
         RunUntil(Options.ChaosMs, static () => false);
         Nemesis.Heal();
+        (Archive.LongestArchiveMs, Archive.Tools) = (50, default);
         Trace.Add(Now, "world", "healed: from here on everything must become whole");
         long bound = Now + SimOptions.HealBoundMs;
         if (!RunUntil(bound, Oracle.IsWhole))
             throw new InvariantViolation("j", $"{SimOptions.HealBoundMs / 1000} s after healing: {Oracle.WhyNotWhole()}");
+        if (Archive.IsOn && !RunUntil(Now + SimOptions.HealBoundMs, () => Oracle.IsWhole() && Archive.WhyIncomplete() is null))
+            throw new InvariantViolation("gap", Archive.WhyIncomplete() ?? Oracle.WhyNotWhole()!);
         if (!Options.BreaksApply) Oracle.CheckReplay();
     }
 
@@ -176,6 +181,7 @@ internal sealed class World
     {
         foreach (SimNode node in Nodes)
         {
+            if (Archive.IsOn) node.Pg.Archiver.Tick();
             if (!node.HasPostgres || !node.HostUp || node.HostIsFrozen) continue;
             node.Pg.Tick();
             node.Guard.Tick();
@@ -251,8 +257,8 @@ internal sealed class World
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
         if (upstream.Pg.IsWalledOff) return false;
         // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
-        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades && upstream.Pg is { State: Processes.Stopping, WasWritable: true }
-            && standby.Pg.IsStreaming;
+        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness
+            && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;

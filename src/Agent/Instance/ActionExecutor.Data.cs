@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
@@ -18,9 +20,8 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> RewindAsync(RewindAction action, ActionContext context, CancellationToken cancellation)
     {
         NodeName leader = action.Leader;
-        // pg_rewind removes what waits for archive_command. One that was interrupted may have left half of a file.
-        if (DirectoryWork.Find(instance.Settings.StateDirectory, instance.Settings.DataDir) is null)
-            await ArchiveAsync(context, isDetached: false, cancellation, isRewound: true);
+        // pg_rewind may need restore_command.
+        new ArchiveOverrides(instance.Settings).Set(ArchiveOverrides.NoRestore, false);
         progress($"running pg_rewind against {leader}");
         if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
             + "the data directory");
@@ -28,6 +29,9 @@ public sealed partial class ActionExecutor
         if (address is null) return new(unknown!);
         var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>()) { Stalled = ReportStalled };
         RewindResult result = await rewinder.RunAsync(address, proof, action.Permit, action.Mark, cancellation);
+        // pg_rewind copies the source's marks. After a promotion, this member would archive the source's files again.
+        var marks = new ArchiveStatus(instance.Settings.DataDir);
+        if (result is not (RewindResult.Failed or RewindResult.Impossible)) marks.MarkDone(marks.Waiting());
         return result switch
         {
             RewindResult.Failed failed => new(failed.Reason),
@@ -100,16 +104,16 @@ public sealed partial class ActionExecutor
     /// Starts the primary on the data that were restored beside its own. When they cannot take their place, or PostgreSQL gives up on them, it comes back as
     /// it was. Another node that wins an election before the new timeline is recorded may begin one of the same number: the mark tells the two apart.
     /// </summary>
-    private async Task<ActionOutcome> StartRestoredAsync(Epoch epoch, VerifiedStopped proof, TimeSpan patience, ActionContext context,
-        CancellationToken cancellation)
+    private async Task<ActionOutcome> StartRestoredAsync(Epoch epoch, VerifiedStopped proof, ActionContext context, CancellationToken cancellation)
     {
         progress("switching to the restored data");
         var copy = new RestoredCopy(instance.Settings);
         string problem;
         try
         {
+            if (Backlog is not null) await Backlog.EvacuateAsync(null, cancellation);
             copy.Take(proof, new(epoch, context.State.LatestPromotion?.Timeline ?? default, self, context.Incarnation));
-            ActionOutcome outcome = await StartPrimaryAsync(epoch, new(), patience, context, cancellation);
+            ActionOutcome outcome = await StartPrimaryAsync(epoch, new(), context, cancellation);
             if (outcome.Failure is not { } failure || instance.Controller.VerifyStopped() is not { } again) return outcome;
             copy.Return(again);
             problem = $"PostgreSQL did not start on the restored data: {failure}";
@@ -118,7 +122,7 @@ public sealed partial class ActionExecutor
         {
             problem = ErrorText.Of(error);
         }
-        ActionOutcome former = await StartPrimaryAsync(epoch, new(), patience, context, cancellation);
+        ActionOutcome former = await StartPrimaryAsync(epoch, new(), context, cancellation);
         return new(former.Failure is { } also ? $"{problem}; the start on the previous data also failed: {also}" :
             $"{problem}; PostgreSQL was started on the previous data again");
     }
@@ -194,12 +198,12 @@ public sealed partial class ActionExecutor
         if (!found.Any(IsUsable))
             return new($"this node lacks the WAL that these logical slots need: {string.Join(", ", copy.Names)}; let "
                 + "their consumers catch up");
-        ActionOutcome stop = await StopAsync(false, context, cancellation);
+        ActionOutcome stop = await StopAsync(new(false), context, cancellation);
         if (instance.Controller.VerifyStopped() is not { } proof) return stop;
         // A stop may remove WAL.
         SlotFile[] copied = [.. found.Where(IsUsable)];
         SlotDirectories.Write(instance.Settings, proof, copied);
-        ActionOutcome start = await StartAsync(LaunchMode.Standby, Epoch.None, await StandbyAsync(copy.Upstream, context, cancellation), StartLimit(context),
+        ActionOutcome start = await StartAsync(LaunchMode.Standby, Epoch.None, await StandbyAsync(copy.Upstream, context, cancellation), context.Limits,
             cancellation);
         if (start.Failure is not null && instance.Controller.VerifyStopped() is { } again)
             foreach (SlotFile slot in copied) SlotDirectories.Remove(instance.Settings, again, slot.Name);

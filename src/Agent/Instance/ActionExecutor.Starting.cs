@@ -19,26 +19,25 @@ public sealed partial class ActionExecutor
     /// The names for which commits wait are lost only with their file. Then nothing is acknowledged before they are set anew: others may be elected by the set
     /// in the log.
     /// </summary>
-    private Task<ActionOutcome> StartPrimaryAsync(Epoch epoch, ConfiguredRole.Primary role, TimeSpan patience, ActionContext context,
-        CancellationToken cancellation)
+    private Task<ActionOutcome> StartPrimaryAsync(Epoch epoch, ConfiguredRole.Primary role, ActionContext context, CancellationToken cancellation)
     {
         var names = new SynchronousNames(instance.Settings);
         if (context.State.Sync is { Standbys.IsEmpty: false } sync && sync.Leader == self && !names.IsManaged) names.Write(SyncNames.Blocked.ToString(), false);
         if (instance.Settings.GuardsFeeds) WriteAwaited(context.FeedStandbys);
-        return StartAsync(LaunchMode.Primary, epoch, role, patience, cancellation);
+        return StartAsync(LaunchMode.Primary, epoch, role, context.Limits, cancellation);
     }
 
     /// <summary>
     /// When PostgreSQL gives up while it starts, it is started once more, within the same time and under the same conditions, with what it had at its last
     /// start: what only a start can judge must not keep it down.
     /// </summary>
-    private async Task<ActionOutcome> StartAsync(LaunchMode mode, Epoch epoch, ConfiguredRole role, TimeSpan patience, CancellationToken cancellation)
+    private async Task<ActionOutcome> StartAsync(LaunchMode mode, Epoch epoch, ConfiguredRole role, ActionLimits limits, CancellationToken cancellation)
     {
-        long endsMs = BootClock.NowMs + (long)patience.TotalMilliseconds;
+        long endsMs = BootClock.NowMs + limits.StartMs;
         ServerConfiguration files = instance.Configuration;
         instance.Former = null;
-        instance.Recovery.Configured(withoutArchive: role is ConfiguredRole.Standby { WithoutArchive: true });
-        (ActionOutcome outcome, bool gaveUp) = await StartOnceAsync(files, mode, epoch, role, patience, cancellation);
+        instance.Recovery.Starting(endsCall: false);
+        (ActionOutcome outcome, bool gaveUp) = await StartOnceAsync(files, mode, epoch, role, limits, cancellation);
         if (outcome.Failure is not { } failure || !gaveUp || cancellation.IsCancellationRequested || WhyNotOurs() is not null) return outcome;
         FormerStart? used = null;
         try
@@ -47,7 +46,7 @@ public sealed partial class ActionExecutor
             TimeSpan left = TimeSpan.FromMilliseconds(endsMs - BootClock.NowMs);
             if (left <= TimeSpan.Zero) return outcome;
             LogFormer(former.Names, failure);
-            (ActionOutcome second, _) = await StartOnceAsync(files, mode, epoch, role, left, cancellation);
+            (ActionOutcome second, _) = await StartOnceAsync(files, mode, epoch, role, limits with { StartMs = (long)left.TotalMilliseconds }, cancellation);
             if (second.Failure is { } also)
                 return Words(also) == Words(failure) ? outcome : new($"{failure}; a second start with the previous values "
                     + $"of {former.Names} also failed: {also}");
@@ -67,7 +66,7 @@ public sealed partial class ActionExecutor
     private static string Words(string failure) => string.Concat(failure.Where(static c => !char.IsAsciiDigit(c)));
 
     private async Task<(ActionOutcome Outcome, bool GaveUp)> StartOnceAsync(
-        ServerConfiguration files, LaunchMode mode, Epoch epoch, ConfiguredRole role, TimeSpan patience, CancellationToken cancellation)
+        ServerConfiguration files, LaunchMode mode, Epoch epoch, ConfiguredRole role, ActionLimits limits, CancellationToken cancellation)
     {
         progress("starting PostgreSQL");
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
@@ -75,18 +74,28 @@ public sealed partial class ActionExecutor
         new RestoredCopy(instance.Settings).Settle(instance.Controller);
         DataDirectory.CorrectMode(instance.Settings.DataDir);
         AttachedDirectories.Learn(instance.Settings, control.SystemIdentifier, control.MajorVersion);
-        TimelineId? timeline = await SelectTimelineAsync(role, cancellation);
+        (TimelineId? timeline, bool withoutArchive) = await SelectTimelineAsync(role, limits, cancellation);
         ConfigurationWrite write = await files.WriteAsync(role, control.MajorVersion, cancellation);
         if (write is ConfigurationWrite.Refused refused) return (new(refused.Reason), false);
         keepsAccess = write is ConfigurationWrite.Written { KeepsAccess: true };
+        new ArchiveOverrides(instance.Settings).Set(ArchiveOverrides.NoRestore, withoutArchive);
+        if (Backlog is not null) await Backlog.BeforeStartAsync(mode == LaunchMode.Primary, hasCrashed: !control.IsCleanShutdown);
         // On disk before anything can be written: whoever finds it running without a lease must know whose it is.
         if (mode == LaunchMode.Primary) DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
         if (mode == LaunchMode.Primary && !permits(epoch)) return (new($"the lease of epoch {epoch} expired before "
             + "PostgreSQL was started"), false);
         ImmutableArray<string> options = files.CommandLine(mode, control);
-        LaunchResult launch = instance.Controller.Launch(new(mode, epoch, timeline is null ? options : options.Add($"{ForeignTimelines.Option}{timeline}")));
+        var request = new LaunchRequest(mode, epoch, timeline is null ? options : options.Add($"{ForeignTimelines.Option}{timeline}"));
+        LaunchResult launch = instance.Controller.Launch(request);
+        // A guard that an earlier version has started takes a running archive_command for a part of PostgreSQL.
+        for (long endsMs = BootClock.NowMs + limits.StartMs;
+            launch is LaunchResult.Refused && BootClock.NowMs < endsMs && instance.ArchiveCalls.Find().Count > 0;)
+        {
+            await Task.Delay(HandoverLook, cancellation);
+            launch = instance.Controller.Launch(request);
+        }
         if (launch is not LaunchResult.Launched launched) return (new(((LaunchResult.Refused)launch).Reason), false);
-        StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, patience, cancellation);
+        StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, limits, cancellation);
         if (result is StartProgress.Exited exited) return (new($"PostgreSQL exited during startup: {exited.Why}"), exited.GaveUp);
         // Whoever recovers has taken all that a start judges.
         if (result is StartProgress.Ready || PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Starting })
@@ -95,47 +104,52 @@ public sealed partial class ActionExecutor
     }
 
     /// <summary>A standby may wait for WAL of its upstream before it is ready: when another leads meanwhile, it is decided anew what becomes of it.</summary>
-    private async Task<StartProgress> WaitStartedAsync(Postmaster postmaster, LaunchMode mode, TimeSpan patience, CancellationToken cancellation)
+    private async Task<StartProgress> WaitStartedAsync(Postmaster postmaster, LaunchMode mode, ActionLimits limits, CancellationToken cancellation)
     {
         string? Leadership() => CurrentState?.Invoke() is { } state ? ActionContexts.ContextOf(state) : null;
-        long endsMs = BootClock.NowMs + (long)patience.TotalMilliseconds;
+        long endsMs = BootClock.NowMs + limits.StartMs;
         string? before = Leadership();
         while (true)
         {
             TimeSpan left = TimeSpan.FromMilliseconds(Math.Max(0, endsMs - BootClock.NowMs));
             bool isLast = mode == LaunchMode.Primary || left <= LeadershipPoll;
             StartProgress progress = await instance.Controller.WaitReadyAsync(postmaster, isLast ? left : LeadershipPoll, cancellation);
-            if (isLast || progress is not StartProgress.StillStarting || Leadership() != before || IsAtStandstill(postmaster)) return progress;
+            if (isLast || progress is not StartProgress.StillStarting || Leadership() != before || IsAtStandstill(postmaster, limits)) return progress;
         }
     }
 
-    /// <summary>Whether more waiting cannot help a standby: its <c>restore_command</c> hangs, or it has no upstream and nothing left to replay.</summary>
-    private bool IsAtStandstill(Postmaster postmaster)
+    /// <summary>Whether the HA loop has to decide: the standby waits for its <c>restore_command</c>, or has nothing to replay and may lack a source.</summary>
+    private bool IsAtStandstill(Postmaster postmaster, ActionLimits limits)
     {
-        if (CurrentState?.Invoke() is not { } state) return false;
+        if (CurrentState is null) return false;
         RecoveryView recovery = instance.Recovery.Look(postmaster, instance.Settings.DataDir).View;
-        return recovery.RestoreHangs(state.Settings) || (recovery.IsIdle && instance.Configuration.HasNoUpstream());
+        return recovery.RestoreBusyMs >= limits.RestoreMs
+            || (recovery.IsIdle && (recovery.WithoutArchiveSinceMs is not null || instance.Configuration.HasNoUpstream()));
     }
 
-    /// <summary>The timeline that a standby is fixed to; null for the latest.</summary>
-    private async Task<TimelineId?> SelectTimelineAsync(ConfiguredRole role, CancellationToken cancellation)
+    /// <summary>The timeline that a standby is fixed to, or null for the latest; and whether it starts without its <c>restore_command</c>.</summary>
+    private async Task<(TimelineId? Timeline, bool WithoutArchive)> SelectTimelineAsync(
+        ConfiguredRole role, ActionLimits limits, CancellationToken cancellation)
     {
-        if (role is not ConfiguredRole.Standby standby || CurrentState?.Invoke() is not { } state || TimelineRules.Recorded(state) is not { } recorded)
-            return null;
+        if (role is not ConfiguredRole.Standby) return default;
+        bool withoutArchive = limits.Archive == ArchiveUse.Never;
+        if (CurrentState?.Invoke() is not { } state || TimelineRules.Recorded(state) is not { } recorded) return (null, withoutArchive);
+        var timelines = new ForeignTimelines(instance.Settings);
+        bool? isForeign = withoutArchive ? false : await timelines.IsArchivedAsync(recorded.Next, TimeSpan.FromMilliseconds(limits.HistoryMs), cancellation);
+        withoutArchive |= isForeign is null && limits.Archive == ArchiveUse.IfFast;
         PostgresAddress? leader = state.Leader is { } holder && holder != self ? AddressOf(state, holder) : null;
-        TimelineId? selected = await new ForeignTimelines(instance.Settings)
-            .PrepareAsync(recorded, own => TimelineRules.SkipsAfter(state, own), leader, !standby.WithoutArchive, cancellation);
+        TimelineId? selected =
+            await timelines.PrepareAsync(recorded, own => TimelineRules.SkipsAfter(state, own), leader, isForeign ?? !withoutArchive, cancellation);
         if (selected is not null) LogFixedTimeline(recorded.Value);
-        return selected;
+        return (selected, withoutArchive);
     }
 
     private async Task<ActionOutcome> StartStandbyAsync(StartStandbyAction start, ActionContext context, CancellationToken cancellation)
     {
-        await ArchiveAsync(context, isDetached: false, cancellation);
         await ArchiveEndAsync(context, cancellation);
         Note(start.Mark, OfPresentLife(context));
         ConfiguredRole.Standby role = await StandbyAsync(start.Upstream, context, cancellation);
-        return await StartAsync(LaunchMode.Standby, Epoch.None, role, StartPatience(context), cancellation);
+        return await StartAsync(LaunchMode.Standby, Epoch.None, role, context.Limits, cancellation);
     }
 
     /// <summary>
@@ -145,18 +159,4 @@ public sealed partial class ActionExecutor
     private ActionContext OfPresentLife(ActionContext context) => DataDirectory.IsRestoredBackup(instance.Settings.DataDir)
         ? context with { Incarnation = DataIncarnation.Draw(instance.Settings.DataDir, self) }
         : context;
-
-    /// <summary>
-    /// How long an action waits for a start. One that takes longer goes on; the HA loop sees it starting and judges by the time it may take.
-    /// </summary>
-    private TimeSpan StartPatience(ActionContext context)
-    {
-        TimeSpan limit = StartLimit(context);
-        return limit < instance.Settings.PgCtlTimeout ? limit : instance.Settings.PgCtlTimeout;
-    }
-
-    /// <summary><c>primary_start_timeout</c>; 0 asks for a failover once <c>pg_ctl_timeout</c> did not suffice.</summary>
-    private TimeSpan StartLimit(ActionContext context) => context.State.Settings.PrimaryStartTimeoutMs is > 0 and var limitMs
-        ? TimeSpan.FromMilliseconds(limitMs)
-        : instance.Settings.PgCtlTimeout;
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
@@ -21,66 +22,43 @@ namespace Patroni.Raft.Agent.Instance;
 public sealed partial class ActionExecutor
 {
     private const int SettleMs = 50;
-    private static readonly TimeSpan HungStopLimit = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan LastStopLimit = TimeSpan.FromSeconds(1);
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
 
-    /// <summary>
-    /// The stop after which another cluster makes the timelines. What archive_command does not take then would be missing over there, so the primary is
-    /// started again.
-    /// </summary>
-    private async Task<ActionOutcome> StopForGoodAsync(bool isPrepared, Func<ClusterState, bool> isWithdrawn, ActionContext context,
-        CancellationToken cancellation)
-    {
-        ActionOutcome stop = await StopAsync(true, context, cancellation, limit: ArchiveBacklog.Limit, isPrepared: isPrepared, awaitsArchive: true,
-            isWithdrawn: isWithdrawn);
-        if (stop.Failure is not null || instance.Controller.VerifyStopped() is not { } proof) return stop;
-        progress("archiving the remaining WAL");
-        ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof, static () => false, cancellation);
-        return result?.Problem is { } problem ? new($"the remaining WAL could not be archived: {problem}") : ActionOutcome.Ok;
-    }
-
-    private async Task<ActionOutcome> StopAsync(bool forHandover, ActionContext context, CancellationToken cancellation, bool mayHandOver = false,
-        TimeSpan? limit = null, bool isPrepared = false, bool awaitsArchive = false, Func<ClusterState, bool>? isWithdrawn = null)
+    private async Task<ActionOutcome> StopAsync(StopAction action, ActionContext context, CancellationToken cancellation)
     {
         Postmaster? postmaster = instance.Controller.Current ?? instance.Controller.Adopt();
-        // A demotion fails without its last WAL in the archive, so a silent archive_command gets more time.
-        bool isFailover = forHandover && context.State.Handover?.Kind == HandoverKind.Failover;
-        ProgressLimit standstill = LimitOf("the shutdown of PostgreSQL",
-            awaitsArchive ? null : StandstillRules.StopLimitMs(context.State.Settings, isFailover), instance.Settings.CheckpointLimit);
-        Task hook = Task.CompletedTask;
-        using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill, () => !hook.IsCompleted);
-        using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
-        if (forHandover && !isPrepared && context.Status is { InRecovery: false }) await CheckpointAsync(working.Token);
-        // The checkpoint can take minutes. Nothing has happened to PostgreSQL yet, and the next turn decides again.
-        if (isWithdrawn?.Invoke(CurrentState?.Invoke() ?? context.State) == true) return ActionOutcome.Ok;
+        // After these stops another cluster or version writes the WAL, so PostgreSQL has to archive all of its own.
+        bool awaitsArchive = action.IsDemotion || action.IsForUpgrade, mayHandOver = action.ForHandover && !awaitsArchive;
+        ActionLimits limits = context.Limits;
         interrupts = true;
         progress("stopping PostgreSQL");
-        if (postmaster is not null) await (hook = RunBeforeStopAsync(context, cancellation));
-        if (mayHandOver && !isPrepared && context is { Status.InRecovery: false, State.Handover: not null }) await SettleAsync();
-        TimeSpan patience = limit
-            ?? (mayHandOver && HandoverRules.StopLimitMs(context.State, self) is { } limitMs
-                ? TimeSpan.FromMilliseconds(limitMs)
-                : instance.Settings.PgCtlTimeout);
-        string late = $"PostgreSQL did not stop within {patience.TotalSeconds:0.#} s";
-        StopResult stop;
+        if (postmaster is not null && await HookCommand.RunAsync(instance.Settings.BeforeStop, TotalOf(limits.BeforeStop), cancellation,
+            StandstillOf("before_stop", limits.BeforeStop)) is { } failure) LogHook("before_stop", failure);
+        if (mayHandOver && !action.IsPrepared && context is { Status.InRecovery: false, State.Handover: not null }) await SettleAsync();
+        ProgressLimit standstill = StandstillOf("the shutdown of PostgreSQL", limits.Shutdown);
+        using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill);
+        using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
+        if (postmaster is null) working.CancelAfter(FenceLimit);
+        string why;
         try
         {
-            stop = await StopAsync(patience, mayHandOver, context, working.Token);
+            Archiver? archiver = awaitsArchive ? null : Archiver.Find(postmaster, instance.Settings.DataDir);
+            StopResult stop = await ShutDownAsync(archiver, mayHandOver, context, working.Token);
+            if (stop is StopResult.Stopped) return awaitsArchive ? await CheckArchivedAsync(cancellation) : ActionOutcome.Ok;
+            why = stop is StopResult.Refused refused ? refused.Reason : $"PostgreSQL did not stop within {TotalOf(limits.Shutdown).TotalSeconds:0.#} s";
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            // If only the checkpoint's connection hung, PostgreSQL can still stop cleanly.
-            stop = await instance.Controller.StopAsync(StopMode.Fast, LastStopLimit, cancellation);
-            late = standstill.Failure;
+            why = standstill.Failure;
         }
-        if (stop is StopResult.Stopped) return ActionOutcome.Ok;
-        if (stop is StopResult.TimedOut && await ReadRunStateAsync() is ClusterRunState.ShutDown or ClusterRunState.ShutDownInRecovery)
-            await instance.Controller.EndArchiverAsync(ArchiverPatience);
         FenceReport fence = await instance.Controller.FenceAsync(FenceLimit);
-        string why = stop is StopResult.Refused refused ? refused.Reason : late;
         return new(fence.Proof is null ? $"{why}, and {fence.Left} could not be killed" : $"{why} and was killed");
     }
+
+    private async Task<ActionOutcome> CheckArchivedAsync(CancellationToken cancellation) =>
+        new ArchiveStatus(instance.Settings.DataDir).Waiting() is [var first, ..] && await ArchiveSettings.ModeAsync(instance.Settings, cancellation) == "on"
+            ? new($"the remaining WAL could not be archived: archive_command failed for {first}; see the PostgreSQL log")
+            : ActionOutcome.Ok;
 
     /// <summary>Ends the agent's own session and commits its report while clients can still write, so that neither competes with the shutdown.</summary>
     private async Task SettleAsync()
@@ -91,24 +69,19 @@ public sealed partial class ActionExecutor
             await Task.Delay(1);
     }
 
-    private async Task CheckpointAsync(CancellationToken cancellation)
+    /// <summary>A shutdown waits for the archiver. Its command can finish without it, once the standbys have all WAL.</summary>
+    private async Task LeaveArchiverAsync(Archiver archiver, Task stop)
     {
-        progress("running a checkpoint to shorten the shutdown");
-        using CancellationTokenSource ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        ending.CancelAfter(instance.Settings.CheckpointLimit);
-        // A server that hangs does not answer the request to cancel either.
-        ActionOutcome checkpoint = await ActionOutcome.OfAsync(
-            async () => new((await instance.Commands.CheckpointAsync(ending.Token).WaitAsync(ending.Token)).Error));
-        if (checkpoint.Failure is { } error) LogHook("The checkpoint before the shutdown", error);
-    }
-
-    /// <summary>The stop goes on whatever becomes of the command. No writes wait for it while another member leads.</summary>
-    private async Task RunBeforeStopAsync(ActionContext context, CancellationToken cancellation)
-    {
-        bool follows = context.State.Leader is { } leader && leader != self;
-        TimeSpan total = instance.Settings.CheckpointLimit;
-        ProgressLimit limit = LimitOf("before_stop", follows ? null : StandstillRules.HookLimitMs(context.State.Settings, 0), total);
-        if (await HookCommand.RunAsync(instance.Settings.BeforeStop, total, cancellation, limit) is { } failure) LogHook("before_stop", failure);
+        for (TimeSpan pause = ArchiverLook; await Task.WhenAny(stop, Task.Delay(pause)) != stop && archiver.IsAlive;)
+        {
+            if (archiver.Command is not { } command || archiver.HasSendersBeside) continue;
+            pause = 10 * ArchiverLook;
+            if (await ReadRunStateAsync() is not (ClusterRunState.ShutDown or ClusterRunState.ShutDownInRecovery)) continue;
+            instance.ArchiveCalls.Await(command);
+            LogArchiverLeft(command);
+            archiver.Kill();
+            return;
+        }
     }
 
     /// <summary>
@@ -124,10 +97,9 @@ public sealed partial class ActionExecutor
     }
 
     /// <summary>
-    /// A fast stop. Its last step is the archiver's, which may take as long as archive_command does: when the shutdown checkpoint is on disk and whoever shall
-    /// lead has it, the archiver may end the file that it is at, and what is left then is killed. Only after that is the stop verified.
+    /// A fast shutdown. When the shutdown checkpoint is on disk and the next primary has it, the remaining processes are killed.
     /// </summary>
-    private async Task<StopResult> StopAsync(TimeSpan patience, bool mayHandOver, ActionContext context, CancellationToken cancellation)
+    private async Task<StopResult> ShutDownAsync(Archiver? archiver, bool mayHandOver, ActionContext context, CancellationToken cancellation)
     {
         IReadOnlyCollection<int> consumers = context.Status is { InRecovery: false } primary
             && FeedSlots.Transferable(context.State.Settings, primary.Slots, primary.MajorVersion) is { IsEmpty: false } feeds
@@ -136,10 +108,12 @@ public sealed partial class ActionExecutor
         IReadOnlyCollection<int> everyConsumer = context.Status is { InRecovery: false, HasLogicalWal: true }
             ? await instance.Commands.ReadConsumersAsync(null, FeedPatience, cancellation)
             : [];
-        Task<StopResult> stop = instance.Controller.StopAsync(StopMode.Fast, patience, cancellation);
+        archiver?.Finish();
+        Task<StopResult> stop = instance.Controller.StopAsync(StopMode.Fast, TotalOf(context.Limits.Shutdown), cancellation);
         bool guards = instance.Settings.GuardsFeeds && context.Status is { InRecovery: false, MajorVersion: >= FeedCopies.CopyingMajor };
         Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, consumers, guards) : Task.CompletedTask;
         if (everyConsumer.Count > 0) release = Task.WhenAll(release, EndLateConsumersAsync(stop, everyConsumer, context));
+        if (archiver is not null) release = Task.WhenAll(release, LeaveArchiverAsync(archiver, stop));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
             // The limits of the stop hold on a disk that hangs, too.
@@ -149,9 +123,9 @@ public sealed partial class ActionExecutor
             ControlData? control = await reading;
             if (control?.State != ClusterRunState.ShutDown) continue;
             if (HandoverRules.WhoHasAll(CurrentState?.Invoke() ?? context.State, self, control.CheckpointLocation) is not { } heir) continue;
-            // PostgreSQL ends with its archiver; the next look is for what does not.
-            if (await instance.Controller.EndArchiverAsync(ArchiverPatience)) continue;
-            LogHandedOver(control.CheckpointLocation.ToString(), heir, ArchiveBacklog.Count(instance.Settings.DataDir));
+            if (archiver?.Command is { } command) instance.ArchiveCalls.Await(command);
+            else if (archiver is { IsBusy: true } && await Task.WhenAny(stop, Task.Delay(LibraryPatience, CancellationToken.None)) == stop) break;
+            LogHandedOver(control.CheckpointLocation.ToString(), heir);
             await instance.Controller.FenceAsync(FenceLimit);
             break;
         }
@@ -181,7 +155,7 @@ public sealed partial class ActionExecutor
     /// </summary>
     private async Task EndLateConsumersAsync(Task stop, IReadOnlyCollection<int> consumers, ActionContext context)
     {
-        TimeSpan patience = TimeSpan.FromMilliseconds(Math.Min(context.State.Settings.TtlMs, instance.Settings.PgCtlTimeout.TotalMilliseconds) / 2);
+        TimeSpan patience = TimeSpan.FromMilliseconds(context.Limits.ConsumersMs);
         if (await Task.WhenAny(stop, Task.Delay(patience, CancellationToken.None)) == stop) return;
         if (instance.Controller.EndProcesses(consumers) is > 0 and var ended) LogSentAway(ended);
     }
@@ -202,19 +176,18 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> RestartAsync(RestartAction action, ActionContext context, CancellationToken cancellation)
     {
         if (context.Status is not null) await instance.Configuration.KeepRunningAsync(instance.Commands, QueryLimit, cancellation);
-        // A command that hangs may ignore the signal of a clean stop too.
-        ActionOutcome stop = await StopAsync(action.AsPrimaryUnder is not null, context, cancellation, limit: action.WithoutArchive ? HungStopLimit : null);
+        ActionOutcome stop = await StopAsync(new(false), context, cancellation);
         if (instance.Controller.VerifyStopped() is not { } proof) return stop;
         if (context.Status is { InRecovery: true } standby && !instance.Settings.CopiesLogicalSlots)
             foreach (ReplicationSlot slot in standby.Slots.Where(static slot => slot.IsSynced)) SlotDirectories.Remove(instance.Settings, proof, slot.Name);
-        TimeSpan patience = action.TimeoutMs is { } timeoutMs ? TimeSpan.FromMilliseconds(timeoutMs) : StartLimit(context);
-        if (action is { TakesRestored: true, AsPrimaryUnder: { } under }) return await StartRestoredAsync(under, proof, patience, context, cancellation);
-        if (action.AsPrimaryUnder is { } epoch) return await StartPrimaryAsync(epoch, new(), patience, context, cancellation);
+        if (action is { TakesRestored: true, AsPrimaryUnder: { } under }) return await StartRestoredAsync(under, proof, context, cancellation);
+        if (action.AsPrimaryUnder is { } epoch) return await StartPrimaryAsync(epoch, new(), context, cancellation);
         // In pause people may have restored a backup, and have it started so. Whom it is pointed to it was pointed to before.
         ActionContext present = OfPresentLife(context);
         if (action.Upstream is not null && present.Incarnation != context.Incarnation)
             Note(FollowMarkFile.Read(instance.Settings.DataDir, self, context.Incarnation), present);
         ConfiguredRole.Standby role = await StandbyAsync(action.Upstream, context, cancellation);
-        return await StartAsync(LaunchMode.Standby, Epoch.None, role with { WithoutArchive = action.WithoutArchive }, patience, cancellation);
+        instance.Recovery.Starting(endsCall: action.WithoutArchive);
+        return await StartAsync(LaunchMode.Standby, Epoch.None, role, context.Limits, cancellation);
     }
 }

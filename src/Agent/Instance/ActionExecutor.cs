@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
@@ -26,6 +27,9 @@ public sealed record ActionContext(ClusterState State, InstanceStatus? Status, T
 {
     /// <summary>The standbys for which change feeds wait once this node writes.</summary>
     public ImmutableSortedSet<string> FeedStandbys { get; init; } = SlotNames.None;
+
+    /// <summary>The time limits that the core has chosen for the action.</summary>
+    public ActionLimits Limits { get; init; } = ActionLimits.None;
 }
 
 /// <summary>How an action went: null for success, else one sentence.</summary>
@@ -63,7 +67,7 @@ public sealed partial class ActionExecutor(
     LocalInstance instance, NodeName self, Func<Epoch, bool> permits, Action<string> progress, ILogger<ActionExecutor> logger)
 {
     private static readonly TimeSpan HandoverLook = TimeSpan.FromMilliseconds(500);
-    private static readonly TimeSpan ArchiverPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ArchiverLook = TimeSpan.FromMilliseconds(5), LibraryPatience = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan RunStateLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan LeadershipPoll = TimeSpan.FromSeconds(1);
 
@@ -86,8 +90,8 @@ public sealed partial class ActionExecutor(
     public string Stalled => stalled;
 
     /// <summary>
-    /// Whether the running stop or restart has come to the point from which clients are turned away: until then PostgreSQL serves them as before, also while
-    /// it writes a checkpoint.
+    /// Whether the running stop or restart has come to the point from which clients are turned away: until then PostgreSQL serves them as before. For a
+    /// promotion: whether PostgreSQL has the order.
     /// </summary>
     public bool Interrupts => interrupts;
 
@@ -102,6 +106,9 @@ public sealed partial class ActionExecutor(
 
     /// <summary>Says why nothing may be begun with the data directory, or null; asked right before every action but a stop.</summary>
     public Func<string?> WhyNotOurs { get; init; } = static () => null;
+
+    /// <summary>Keeps the unarchived WAL that an action would lose.</summary>
+    public BacklogManager? Backlog { get; init; }
 
     /// <summary>Runs a job of a major upgrade.</summary>
     public Func<UpgradeOrder, ClusterState, CancellationToken, Task<ActionOutcome>> RunUpgradeJob { get; init; } =
@@ -118,7 +125,9 @@ public sealed partial class ActionExecutor(
             if (action is not StopAction && WhyNotOurs() is { } reason) return new(reason);
             // An agent that was killed while it took restored data left names between two steps, and no tool that fills tablespaces gets by those.
             if (action is RewindAction or CloneAction or RemoveDataAction) new RestoredCopy(instance.Settings).Settle(instance.Controller);
-            ActionOutcome outcome = await DispatchAsync(action, context, cancellation);
+            if (action is RewindAction or CloneAction or RemoveDataAction or RestoreAction && Backlog is not null)
+                await Backlog.EvacuateAsync(ReportStalled, cancellation);
+            ActionOutcome outcome = await DispatchAsync(action, context with { Limits = action.Limits }, cancellation);
             if (outcome.Failure is { } failure) LogFailed(name, failure);
             else LogDone(name);
             return outcome;
@@ -138,16 +147,13 @@ public sealed partial class ActionExecutor(
     {
         InitializeAction { StandbyOf: { } first } => CopyRemoteAsync(first, cancellation),
         InitializeAction => InitializeAsync(cancellation),
-        StartPrimaryAction start => StartPrimaryAsync(start.Epoch, new(KeepsAccess: true), StartPatience(context), context, cancellation),
+        StartPrimaryAction start => StartPrimaryAsync(start.Epoch, new(KeepsAccess: true), context, cancellation),
         StartStandbyAction start => StartStandbyAsync(start, context, cancellation),
         PromoteAction promote => PromoteAsync(promote, context, cancellation),
         FollowAction { EndsDelay: true } => EndDelayAsync(context, cancellation),
         FollowAction follow => RepointAsync(follow, context, cancellation),
-        StopAction { IsDemotion: true } => StopForGoodAsync(false, static state => state.Following is null, context, cancellation),
-        StopAction { IsForUpgrade: true } stop => StopForGoodAsync(stop.IsPrepared, static state => !state.HoldsPrimary, context, cancellation),
         UpgradeAction upgrade => RunUpgradeJob(upgrade.Order, context.State, cancellation),
-        StopAction stop => StopAsync(stop.ForHandover, context, cancellation, mayHandOver: stop.ForHandover, isPrepared: stop.IsPrepared,
-            isWithdrawn: now => stop.ForHandover && context.State is { Handover: not null, Operation: not null } && now.Handover is null),
+        StopAction stop => StopAsync(stop, context, cancellation),
         RestartAction restart => RestartAsync(restart, context, cancellation),
         RenewIncarnationAction => Task.FromResult(RenewIncarnation(context)),
         RewindAction rewind => RewindAsync(rewind, context, cancellation),
@@ -160,13 +166,14 @@ public sealed partial class ActionExecutor(
 
     private void ReportStalled(string message)
     {
+        if (message.Length > 0 && message != stalled) LogStalled(message);
         stalled = message;
-        if (message.Length > 0) LogStalled(message);
     }
 
-    /// <summary>Without a limit of its own, a standstill is still reported, and lasts until the limit on the total time.</summary>
-    private ProgressLimit LimitOf(string name, long? standstillMs, TimeSpan total) =>
-        new(name, standstillMs < total.TotalMilliseconds ? TimeSpan.FromMilliseconds(standstillMs.Value) : total) { Report = ReportStalled };
+    private ProgressLimit StandstillOf(string name, StepLimit limit) =>
+        new(name, limit.StandstillMs is { } limitMs ? TimeSpan.FromMilliseconds(limitMs) : TimeSpan.MaxValue) { Report = ReportStalled };
+
+    private static TimeSpan TotalOf(StepLimit limit) => limit.TotalMs is { } limitMs ? TimeSpan.FromMilliseconds(limitMs) : Timeout.InfiniteTimeSpan;
 
     private async Task<ActionOutcome> InitializeAsync(CancellationToken cancellation)
     {
@@ -218,36 +225,6 @@ public sealed partial class ActionExecutor(
         state.Members.TryGetValue(name, out Member? member) && member.Report.Host.Length > 0 ? new(member.Report.Host, member.Report.Port) : null;
 
     /// <summary>
-    /// What a former primary had not archived when it was stopped: nobody else will. Only while another leads, because an election needs this node more; and
-    /// not for ever.
-    /// </summary>
-    /// <param name="context">What is known.</param>
-    /// <param name="isDetached">Whether it runs as a standby that receives nothing, as during an election; else it is stopped.</param>
-    /// <param name="cancellation">Ends it after the file that is under way.</param>
-    /// <param name="isRewound">Whether pg_rewind comes next, as after a crash.</param>
-    private async Task ArchiveAsync(ActionContext context, bool isDetached, CancellationToken cancellation, bool isRewound = false)
-    {
-        if (context.State.Leadership is not Led || context.State.Leader == self || ArchiveBacklog.Count(instance.Settings.DataDir, 1) == 0) return;
-        VerifiedStopped? proof = null;
-        if (!isDetached)
-        {
-            (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
-            proof = instance.Controller.VerifyStopped();
-            bool wasPrimary = control?.State is ClusterRunState.ShutDown
-                || (isRewound && control?.State is ClusterRunState.InProduction or ClusterRunState.ShuttingDown or ClusterRunState.InCrashRecovery);
-            // What was promoted here and never recorded has the names of what the next primary will archive.
-            if (!wasPrimary || proof is null || DataDirectory.NewestWal(instance.Settings.DataDir) > context.State.LatestPromotion?.Timeline) return;
-        }
-        progress("archiving WAL left from this node's time as primary");
-        string led = ActionContexts.ContextOf(context.State);
-        // Who cancels the action does not mean the file that archive_command is at: half of it would stay in the archive.
-        ArchiveResult? result = await ArchiveBacklog.ArchiveAsync(instance.Settings, proof,
-            () => cancellation.IsCancellationRequested || ActionContexts.ContextOf(CurrentState?.Invoke() ?? context.State) != led, CancellationToken.None);
-        Log(result);
-        cancellation.ThrowIfCancellationRequested();
-    }
-
-    /// <summary>
     /// Whoever follows the demoted cluster by its archive alone needs the WAL up to the shutdown checkpoint, also the segment that is not full. It is archived
     /// when nobody can write on in it any more: before, the demotion may still be taken back, and archive_command would be given another file of the same name.
     /// </summary>
@@ -256,22 +233,12 @@ public sealed partial class ActionExecutor(
         if (context.State.Following is not { HasEnd: true } demoted) return;
         (ControlData? control, _) = await DataDirectory.ReadControlDataAsync(instance.Settings, cancellation);
         if (control?.State != ClusterRunState.ShutDown || control.CheckpointLocation != demoted.ShutdownLsn
-            || instance.Controller.VerifyStopped() is not { } proof) return;
-        progress("archiving the shutdown checkpoint");
-        Log(await ArchiveBacklog.ArchiveToEndAsync(instance.Settings, control, proof, cancellation));
-    }
-
-    private void Log(ArchiveResult? result)
-    {
-        if (result?.Problem is { } problem) LogNotArchived(result.Left, problem);
-        else if (result is not null) LogArchived(result.Archived);
+            || await ArchiveSettings.ModeAsync(instance.Settings, cancellation) == "off") return;
+        new ArchiveStatus(instance.Settings.DataDir).AddLastSegment(control);
     }
 
     private async Task<ActionOutcome> RepointAsync(FollowAction follow, ActionContext context, CancellationToken cancellation)
     {
-        // A former primary that ran as a standby for the election.
-        if (follow is not { Upstream: null, Mark: null } && context.Status is { InRecovery: true, Receiver: not { IsStreaming: true } })
-            await ArchiveAsync(context, isDetached: true, cancellation);
         Note(follow.Mark, context);
         return await (follow.Upstream is null ? DetachAsync(context, cancellation) : FollowAsync(follow.Upstream, context, cancellation));
     }
@@ -335,7 +302,6 @@ public sealed partial class ActionExecutor(
         ConfiguredRole.Standby role = await StandbyAsync(upstream, context, cancellation);
         ConfigurationWrite write = await instance.Configuration.WriteAsync(role with { HasLogicalWal = status.HasLogicalWal }, status.MajorVersion,
             cancellation);
-        if (write is ConfigurationWrite.Written) instance.Recovery.Configured(withoutArchive: false);
         if (write is ConfigurationWrite.Written { UpstreamNeedsRestart: true })
             return await RestartAsync(new(null, upstream), context, cancellation);
         return Apply(write, tellAgain);
@@ -362,10 +328,8 @@ public sealed partial class ActionExecutor(
     };
 
     [LoggerMessage(Level = LogLevel.Warning,
-        Message =
-            "Stopping without waiting for the archiver: the shutdown checkpoint {Lsn} is on disk and {Heir} has received "
-                + "it. This node archives the remaining {Waiting} WAL files before it starts as a replica")]
-    private partial void LogHandedOver(string lsn, NodeName heir, int waiting);
+        Message = "Killing the processes that delay the shutdown: the shutdown checkpoint {Lsn} is on disk and {Heir} has received it")]
+    private partial void LogHandedOver(string lsn, NodeName heir);
 
     [LoggerMessage(Level = LogLevel.Information,
         Message = "Disconnected {Count} logical replication consumers that delayed the shutdown. They had not confirmed the last WAL")]
@@ -378,15 +342,11 @@ public sealed partial class ActionExecutor(
         + "scram-sha-256 reject these users. Set the passwords again, or use the method md5, which accepts both formats")]
     private partial void LogMd5(string users);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Archived {Count} WAL files left from this node's time as primary")]
-    private partial void LogArchived(int count);
+    [LoggerMessage(Level = LogLevel.Information, Message = "The shutdown checkpoint is on disk. Ending PostgreSQL's archiver; "
+        + "archive_command (process {Pid}) finishes in the background")]
+    private partial void LogArchiverLeft(int pid);
 
-    [LoggerMessage(Level = LogLevel.Error,
-        Message = "Could not archive {Left} WAL files left from this node's time as primary ({Reason}). The archive may "
-            + "have a permanent gap that breaks point-in-time recovery. Fix archive_command, then take a new base backup")]
-    private partial void LogNotArchived(int left, string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive contains a timeline that does not belong to this "
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive may contain a timeline that does not belong to this "
         + "cluster, for example from a test restore. Starting PostgreSQL with recovery restricted to timeline {Timeline}")]
     private partial void LogFixedTimeline(uint timeline);
 

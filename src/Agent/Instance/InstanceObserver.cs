@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -36,6 +37,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private (Postmaster Postmaster, StatusReader Reader, ServerRefusing View, long AtMs)? refused;
     private TimelineBeginning? beginning;
     private Task? watchedExit;
+    private Archiver? archiver;
     private bool wasStopped;
     private Postmaster? seenReady;
 
@@ -309,7 +311,9 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                     static row => new ConnectedStandby(row.ApplicationName, row.State == "streaming", row.WriteLsn ?? default, row.FlushLsn ?? default,
                         row.ReplayLsn ?? default) { SentLsn = row.SentLsn ?? default })],
             };
-        int waiting = status.InRecovery ? 0 : ArchiveBacklog.Count(instance.Settings.DataDir);
+        // The archiver must have its mark before a fence, which has no time to find it.
+        if (status.Archiver is not null && archiver?.IsAlive != true) archiver = Archiver.Find(instance.Controller.Current, instance.Settings.DataDir);
+        int waiting = status.InRecovery ? 0 : new ArchiveStatus(instance.Settings.DataDir).Count();
         return new(actionNumber, began, directory.Data!, server, status, directory.Control, status.Upstream is { } from ? new(from.Host, from.Port) : null)
         {
             ArchiveWaiting = waiting,

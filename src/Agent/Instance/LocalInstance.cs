@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
@@ -18,6 +19,7 @@ public sealed class LocalInstance : IAsyncDisposable
     private static readonly string? GivenKerberosService = Environment.GetEnvironmentVariable(KerberosVariable);
 
     private readonly ILoggerFactory loggers;
+    private readonly GuardKeeper guard;
     private volatile Parts parts;
     private volatile FormerStart? former;
     private volatile string group = "";
@@ -25,7 +27,7 @@ public sealed class LocalInstance : IAsyncDisposable
     /// <summary>Prepares; touches nothing.</summary>
     public LocalInstance(PostgresSettings settings, GuardKeeper guard, ILoggerFactory loggers)
     {
-        this.loggers = loggers;
+        (this.loggers, this.guard) = (loggers, guard);
         Controller = guard.CreateController(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
             loggers.CreateLogger<InstanceController>());
         parts = Make(settings);
@@ -37,6 +39,8 @@ public sealed class LocalInstance : IAsyncDisposable
     /// <summary>Watches recovery without SQL.</summary>
     public RecoveryMonitor Recovery { get; } = new();
 
+    /// <summary>The calls of <c>archive_command</c> that have outlived PostgreSQL.</summary>
+    public RunningCalls ArchiveCalls => new(Settings.DataDir, guard.Files.Directory);
     /// <summary>Knows which volumes must be mounted; null where the directory is only observed.</summary>
     public DataVolumes? Volumes { get; init; }
 

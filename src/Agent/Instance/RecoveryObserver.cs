@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
@@ -10,6 +11,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// <summary>Adds to a look what the processes and files show about recovery. For the thread of the looks.</summary>
 internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver directory)
 {
+    private const long SlowCallMs = 500;
     private (int StartupPid, long Ticks, LocalWalEnd? End) read;
 
     /// <summary>The look, with <see cref="ServerView.Recovery"/>.</summary>
@@ -18,6 +20,7 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
         if (seen.Data is not PresentData data) return seen;
         if (seen.Server is ServerStopped) return With(seen, RecoveryView.None with { HasStrayHistory = HasStrayHistory(data, data.Timeline) });
         if (instance.Controller.Current is not { } postmaster) return seen;
+        instance.Recovery.Configured(new ArchiveOverrides(instance.Settings).Has(ArchiveOverrides.NoRestore));
         if (seen.Server is not StandbyServer && PostmasterPidFile.Read(instance.Settings.DataDir) is { } file && file.Pid == postmaster.Pid)
             seen = seen with { Server = seen.Server with { SharedMemoryId = file.SharedMemoryId } };
         if (seen.Server is PrimaryServer) return With(seen, instance.Recovery.Serving(postmaster));
@@ -25,10 +28,11 @@ internal sealed class RecoveryObserver(LocalInstance instance, DirectoryObserver
             return With(seen, instance.Recovery.Serving(postmaster) with { HasStrayHistory = HasStrayHistory(data, standby.Timeline) });
         if (seen.Server is not (StandbyServer or ServerStarting { IsStopping: false })) return seen;
         RecoveryLook look = instance.Recovery.Look(postmaster, instance.Settings.DataDir);
-        if (seen.Server is StandbyServer) return With(seen, look.View);
-        if (!SignalFiles.HasStandby(instance.Settings.DataDir)) return seen;
+        if (seen.Server is StandbyServer open && (open.EndOfWal.IsValid || look.View.RestoreBusyMs == 0)) return With(seen, look.View);
+        if (!SignalFiles.HasStandby(instance.Settings.DataDir)) return With(seen, look.View with { IsIdle = false });
         directory.Runs(isStandby: true);
-        if (look.View.IsIdle && (look.StartupPid, look.Ticks) != (read.StartupPid, read.Ticks))
+        if ((look.View.IsIdle || (seen.Server is StandbyServer && look.View.RestoreSilentMs >= SlowCallMs))
+            && (look.StartupPid, look.Ticks) != (read.StartupPid, read.Ticks))
             read = (look.StartupPid, look.Ticks, await ReadEndAsync(cancellation));
         return With(seen with { Data = directory.Data! }, look.View with { End = look.StartupPid == read.StartupPid ? read.End : null });
     }

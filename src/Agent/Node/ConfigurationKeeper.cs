@@ -7,6 +7,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
@@ -34,6 +35,7 @@ internal sealed partial class ConfigurationKeeper
     private long userFilesDueMs;
     private int watchesUserFiles;
     private bool isStandbyLeader;
+    private bool leavesRemote;
 
     public ConfigurationKeeper(Voter voter, LocalInstance instance, ILogger log)
     {
@@ -80,6 +82,11 @@ internal sealed partial class ConfigurationKeeper
             sendsFeedback = !sendsFeedback;
             TakeAgain();
         }
+        if (ArchivedWalRules.LeavesRemote(state) != leavesRemote)
+        {
+            leavesRemote = !leavesRemote;
+            TakeAgain();
+        }
         commands.Look(node, instance.Settings);
         return new(state, file.Number, seen.Server, seen.Data, BootClock.NowMs)
         {
@@ -103,6 +110,8 @@ internal sealed partial class ConfigurationKeeper
             foreach (string notice in state.Settings.Notices) LogConfigurationNotice(notice);
         PostgresSettings settings = AgentSettings.ForPostgres(file.Read, state.Settings);
         if (isStandbyLeader && settings.AsStandbyLeader is { } leading) settings = settings with { AsReplica = leading };
+        if (ArchivedWalRules.FormerRestoreCommand(state) is { } restore)
+            settings = settings with { RecoveryConf = settings.RecoveryConf.SetItem("restore_command", restore) };
         Change(settings with { CopiesLogicalSlots = settings.CopiesLogicalSlots || order.KeepsCopying });
         if (data is PresentData) copy.Write(instance.Settings.DataDir, state.Config.Json);
         if (instance.Configuration.HbaProblem is { } refused) LogConfiguration(refused);

@@ -142,6 +142,9 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             case RequestCheckpoint:
                 parts.Checkpoints.Ask(view.State);
                 break;
+            case PrepareStop order:
+                parts.Stops.Begin(order);
+                break;
             case RequestFastShutdown:
                 parts.Instance.Controller.RequestFastShutdown();
                 break;
@@ -219,6 +222,15 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             case AskForHorizons order:
                 parts.Horizons.Ask(order, view.State, view.NowMs);
                 break;
+            case KeepBacklog backlog:
+                parts.Backlog.Keep(backlog.Order, view.NowMs);
+                break;
+            case ProbeArchive probe:
+                parts.Restores.Probe(probe, view.Observed.Postgres.SegmentBytes);
+                break;
+            case SuspendRestore restore:
+                parts.Restores.Suspend(restore.IsSuspended);
+                break;
             case ProbeLeader probe:
                 parts.Ports.Watch(probe.Target, view.State);
                 break;
@@ -245,11 +257,12 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             (view.Data as PresentData)?.Incarnation ?? default)
         { FeedStandbys = view.Memory.Slots.FeedStandbys };
         parts.Requests.Began(action);
-        Task copyWritten = parts.Configuration.CopyWritten;
+        Task copyWritten = parts.Configuration.CopyWritten, restoreWritten = parts.Restores.Written;
         parts.Actions.Launch(action.Kind, action.CopiedLeader, ActionContexts.ContextOf(view.State),
             async running =>
             {
                 if (running.ReplacesData) await copyWritten.WaitAsync(running.Token);
+                if (action is not StopAction) await restoreWritten.WaitAsync(running.Token);
                 return await parts.Executor.RunAsync(action, context, running.Token);
             },
             failure =>

@@ -21,6 +21,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
 {
     /// <summary>Two clocks are read one after the other: what took longer between them says nothing.</summary>
     private const int ReadingLimitMs = 20;
+    private const int ShownRestoreMs = 2_000;
     private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows "
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
@@ -62,6 +63,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Traits = Traits(node),
             Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
             Poolers = parts.Poolers.Work,
+            Archive = parts.Backlog.Latest,
             Upgrade = parts.Upgrades.Observe(seen.ProgramVersion),
             Raft = new()
             {
@@ -106,6 +108,12 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                     ? (status.PostmasterStartTime.UtcTicks - DateTimeOffset.UnixEpoch.Ticks) / TimeSpan.TicksPerMicrosecond
                     : 0,
                 ArchiveWaiting = seen.ArchiveWaiting,
+                ArchivesAlone = seen.Status?.Archiver?.ArchivesAlone == true,
+                ArchivingFails = seen.ArchivingFails,
+                SegmentBytes = seen.Control?.WalSegmentSizeBytes ?? 0,
+                MajorVersion = seen.Control?.MajorVersion ?? 0,
+                TimelineProbe = parts.Restores.TimelineProbe,
+                SegmentProbe = parts.Restores.SegmentProbe,
                 LookedMs = seen.BeganMs,
                 PortProbe = parts.Ports.Latest,
                 Sender = seen.Sender,
@@ -147,6 +155,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 Interrupts = parts.Executor.Interrupts,
                 StartsNewCluster = startsNewCluster,
                 IsOutdated = isOutdated,
+                Preparation = parts.Stops.Latest,
             },
         };
     }
@@ -182,7 +191,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ServerVersion = status?.ServerVersion ?? ServerVersion,
             TagsJson = MemberTags.WithVip(tags, string.Join(", ", parts.Addresses.Here.Select(static address => address.Address))),
             PendingRestartJson = PendingRestart(status),
-            ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress : "",
+            ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress
+                : seen.Server.Recovery.RestoreBusyMs >= ShownRestoreMs && voter.Cluster.Current.State.Leadership is not Led ? "fetching WAL from the archive" : "",
             Problems = Problems(seen, upstream, status),
             WatchdogFailed = watchdogFailed,
         };
@@ -191,6 +201,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private ProblemList Problems(Observation seen, NodeName? upstream, InstanceStatus? status) => ProblemList.Of(
         parts.Fencing.LeaseProblem is { Length: > 0 } lease ? new(ProblemCodes.LeaseFile, $"the lease file cannot be written: {lease}") : null,
         new(ProblemCodes.CommandStalled, parts.Executor.Stalled),
+        new(ProblemCodes.CommandStalled, parts.Stops.Stalled),
+        new(ProblemCodes.Configuration, parts.Restores.Problem),
         new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
         new(ProblemCodes.Address, parts.Addresses.Problem),
         StartingStandbyMonitor.Refused(seen.TurnedAway, upstream),
@@ -247,6 +259,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             RestoresFromArchive = postgres.RecoveryConf.GetValueOrDefault("restore_command",
                 postgres.Parameters.GetValueOrDefault("restore_command", "")) != "",
             RestoresWithoutLeader = postgres.RestoresWithoutLeader,
+            PgCtlTimeoutMs = (long)postgres.PgCtlTimeout.TotalMilliseconds,
             ClonesOverData = postgres.ClonesOverData,
             NoStream = tags.NoStream,
             ReplicateFrom = tags.ReplicateFrom is { Length: > 0 } from ? new NodeName(from) : null,

@@ -45,9 +45,13 @@ internal sealed class NodeParts : IAsyncDisposable
         Actions = new(voter.Mailbox, Looks.Observer, Ending);
         Looks.Observer.IsConverting = () => Actions.Running?.Kind == ActionKind.Upgrade;
         Looks.Observer.IsActionRunning = () => Actions.Running is not null;
+        Backlog = new(Instance, () => Actions.Running is { ReplacesData: true }, wake, Ending);
+        Restores = new(Instance, Looks.Trigger, Ending);
+        Stops = new(Instance, wake, Ending);
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
             loggers.CreateLogger<ActionExecutor>())
         {
+            Backlog = Backlog,
             CurrentState = () => voter.Cluster.Current.State,
             WhyNotOurs = () => Owner.Look().Problem ?? Instance.Volumes.WhyMissing(Instance.Settings),
             RunUpgradeJob = (order, state, cancellation) => upgrades.RunAsync(order, Instance, state, cancellation),
@@ -85,6 +89,9 @@ internal sealed class NodeParts : IAsyncDisposable
     public InstanceLooks Looks { get; }
     public ActionSlot Actions { get; }
     public ActionExecutor Executor { get; }
+    public BacklogManager Backlog { get; }
+    public RestoreManager Restores { get; }
+    public StopPreparer Stops { get; }
     public Fencing Fencing { get; }
     public PromiseRounds Rounds { get; }
     public HostReach Reach { get; }

@@ -29,6 +29,8 @@ public sealed record NodeSnapshot
     public int ArchiveWaiting { get; init; }
     /// <summary>Whether they are not being archived.</summary>
     public bool ArchivingFails { get; init; }
+    /// <summary>WAL files that this agent has yet to archive in the background.</summary>
+    public int ArchiveBacklog { get; init; }
     /// <summary>The replication slots of this node, and what it does about each.</summary>
     public ImmutableArray<SlotDuty> Slots { get; init; } = [];
     /// <summary>Which certificates of this node end soon, or cannot be used although they are new; empty when all is well.</summary>

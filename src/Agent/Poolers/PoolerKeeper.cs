@@ -79,10 +79,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
 
     private async Task<ActionOutcome> PrepareAsync(PoolerSettings settings, long requestIndex)
     {
-        Task checkpoint = CheckpointAsync();
         PoolerSight[] seen = await Task.WhenAll(settings.Hosts.Select(host => LookAsync(settings, host)));
         ImmutableArray<string> leading = await routes.OfAsync([.. seen.SelectMany(static one => one.Routes)], ending);
-        await checkpoint;
         ILookup<PoolerState, PoolerCheck> poolers = seen.Select(static one => one.Check).ToLookup(static check => check.State);
         foreach (PoolerCheck absent in poolers[PoolerState.Unreachable]) LogAbsent(absent.Name, absent.Reason);
         Change(known => known with
@@ -175,14 +173,6 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         }
     }
 
-    private async Task CheckpointAsync()
-    {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(ending);
-        limit.CancelAfter(instance.Settings.CheckpointLimit);
-        ActionOutcome checkpoint = await ActionOutcome.OfAsync(async () => new((await instance.Commands.CheckpointAsync(limit.Token)).Error));
-        if (checkpoint.Failure is { } reason) LogCheckpoint(reason);
-    }
-
     private PgBouncer At(PoolerSettings settings, PostgresAddress host) => new(host, settings.User, instance.Settings.Binary("psql"));
 
     /// <summary>Whatever an order ends in is an answer: one that nobody hears of would be waited for for ever.</summary>
@@ -216,7 +206,4 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
             "Cannot resume the pooler {Pooler} ({Reason}), so its clients may still be waiting. The agent keeps trying. "
                 + "To resume manually, run RESUME in the PgBouncer console or send SIGUSR2 to PgBouncer")]
     private partial void LogHeld(string pooler, string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint before the switchover failed: {Reason}")]
-    private partial void LogCheckpoint(string reason);
 }

@@ -21,6 +21,7 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(IReadOnlyList<HistoryRow>))]
 [JsonSerializable(typeof(StateResponse))]
 [JsonSerializable(typeof(SlotsResponse))]
+[JsonSerializable(typeof(ArchiveResponse))]
 [JsonSerializable(typeof(PoolersResponse))]
 [JsonSerializable(typeof(SiteResponse))]
 [JsonSerializable(typeof(IReadOnlyDictionary<string, string>))]

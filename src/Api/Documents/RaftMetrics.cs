@@ -37,7 +37,7 @@ internal sealed class RaftMetrics
     private readonly Gauge problem;
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
-    private readonly Gauge archivingFails;
+    private readonly Gauge archivingFails, archiveBacklog, archiveGap;
     private readonly Gauge certificateTrouble;
     private readonly Gauge vip;
     private readonly Gauge syncStandbys;
@@ -88,6 +88,8 @@ internal sealed class RaftMetrics
             "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
+        archiveBacklog = make.CreateGauge("patroni_raft_archive_backlog_files", "WAL files that the agent of this node has yet to archive in the background.");
+        archiveGap = make.CreateGauge("patroni_raft_archive_gap_files", "WAL files that the cluster could not archive, and that no newer base backup makes unnecessary.");
         certificateTrouble = make.CreateGauge("patroni_raft_certificate_trouble",
             "Value is 1 while a Raft or REST API certificate of this node expires soon or cannot be reloaded, 0 otherwise.");
         vip = make.CreateGauge("patroni_raft_vip", "Value is 1 if the virtual IP address is assigned to this node, 0 otherwise.", labelNames: ["address"]);
@@ -170,6 +172,8 @@ internal sealed class RaftMetrics
             diskTrouble.Set(snapshot.Report.DiskTrouble.Length > 0 ? 1 : 0);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
+            archiveBacklog.Set(snapshot.ArchiveBacklog);
+            archiveGap.Set(ArchiveState.Of(snapshot.State)?.Gaps().Count ?? 0);
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
             SetProblems(ProblemsDocument.Of(snapshot));
             SetVip(snapshot.Vip);

@@ -40,7 +40,7 @@ internal static class HandoverEndpoints
         if (!outcome.IsAccepted) return Refusal(outcome, plan.Command, state);
         if (plan.Command.ScheduledAtUnixMs is not null) return (202, "Switchover scheduled");
 
-        var result = new HandoverResult(outcome.Index, before.Lease, plan.Command.Candidate, plan.Action);
+        var result = new HandoverResult(outcome.Index, before.Leader == plan.Command.Candidate ? null : before.Lease, plan.Command.Candidate, plan.Action);
         // Patroni polls twice max(10, loop_wait) times, once a second.
         int seconds = 2 * (int)Math.Max(10, state.Settings.LoopWaitMs / 1000);
         // A promise of failsafe mode, which nobody renews now, is waited for beyond that.
@@ -66,13 +66,13 @@ internal static class HandoverEndpoints
     public static async Task Cancel(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
-        if (state.Handover is not { ScheduledAtUnixMs: not null } request)
+        if (state.Handover is not { } request || (request.ScheduledAtUnixMs is null && HandoverResult.Preparation(state) is null))
         {
             await Reply.Text(context, 404, "no switchover is scheduled");
             return;
         }
         (Outcome outcome, _) = await api.ProposeAsync(context, new ClearHandover(request.RequestIndex, "deleted by an operator"));
-        if (outcome.IsAccepted) await Reply.Text(context, 200, "scheduled switchover deleted");
+        if (outcome.IsAccepted) await Reply.Text(context, 200, request.ScheduledAtUnixMs is null ? "switchover cancelled" : "scheduled switchover deleted");
         else await Reply.Text(context, 409, outcome.Reason);
     }
 }

@@ -111,10 +111,12 @@ internal static class HandoverPlanner
     /// </summary>
     private static string? Limitation(ClusterState state, Member member, bool switchover, bool acceptsDataLoss)
     {
-        if (member.Name == state.Leader) return "already the leader";
+        // The winner of an election may be waiting for the WAL archive.
+        if (member.Name == state.Leader) return acceptsDataLoss && state.Leadership is Elected ? null : "already the leader";
         if (switchover) return SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
         if (member.Presence != MemberPresence.Alive) return "its agent is not reporting";
-        if (member.Report.State != PostgresState.Running) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
+        bool skipsArchive = acceptsDataLoss && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs);
+        if (member.Report.State != PostgresState.Running && !skipsArchive) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
         if ((NonVoterRules.WhyNotPromoted(state, member.Name) ?? Fitness.WhyDeclines(member.Report)) is { } declines) return declines;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };

@@ -39,6 +39,7 @@ internal sealed record HandoverResult(long RequestIndex, LeaderLease? Before, No
     public (int Status, string Text) Unknown(int seconds, FailsafePromise? promise, ClusterState state)
     {
         string text = $"{Title} status unknown after {seconds} seconds; operation may still be in progress";
+        if (Preparation(state) is { } progress) text += $". {state.Leader} is {progress}";
         if (promise is not null)
             text += $". Failsafe mode: the election waits until the last failsafe acknowledgement given to {promise.Holder} expires";
         if (state is { Lease: null, Sync.Quorum: > 0, Handover: not { AcceptsDataLoss: true } })
@@ -46,6 +47,12 @@ internal sealed record HandoverResult(long RequestIndex, LeaderLease? Before, No
                 + "'patroni-raft explain' shows their responses, and --accept-data-loss skips this check";
         return (503, text);
     }
+
+    /// <summary>The progress of a primary that still serves clients before its stop; otherwise null.</summary>
+    public static string? Preparation(ClusterState state) => state.Leadership is Led led
+        && state.Members.GetValueOrDefault(led.Lease.Holder)?.Report is { State: PostgresState.Running, ActionProgress: { Length: > 0 } progress }
+            ? progress
+            : null;
 
     private string Title => Capital(Action);
 

@@ -81,6 +81,12 @@ internal static class RouteTable
                 "`follows` is `nobody`, `demoting` or `remote`. `applies_late` indicates a replay delay. "
                 + "`remote.refusal` means that a remote server is running but rejected the query.")
             .Returns<SiteResponse>("The status of this node and of the remote primary."),
+        Route("GET", "/archive", Open, ArchiveEndpoints.List)
+            .About("WAL files that are not known to be in the archive.")
+            .Returns<ArchiveResponse>("The ranges of files."),
+        Route("DELETE", "/archive/gaps", Operator, ArchiveEndpoints.DismissGaps)
+            .About("Stop reporting the gaps in the WAL archive.", "The members delete their copies of these files.")
+            .Returns(200, "Dismissed.").Returns(404, "No gap is recorded.").Returns(409, "The record changed meanwhile.").Returns(NoQuorum),
         Route("DELETE", "/slots/{slot}", Operator, SlotEndpoints.Drop)
             .About("Drop an inactive replication slot on this node.")
             .Takes(new RouteParameter("path", "slot", "Name of the slot."))
@@ -126,7 +132,7 @@ internal static class RouteTable
     [
         Handover("/switchover", isFailover: false).About("Perform or schedule a switchover.").Takes<SwitchoverRequest>(),
         Route("DELETE", "/switchover", Operator, HandoverEndpoints.Cancel)
-            .About("Delete the scheduled switchover.")
+            .About("Delete the scheduled switchover.", "This also cancels a switchover while the primary writes its preparing checkpoint.")
             .Returns(200, "Deleted.").Returns(404, "No switchover is scheduled.")
             .Returns(409, "Another request changed the scheduled switchover.").Returns(NoQuorum),
         Handover("/failover", isFailover: true)

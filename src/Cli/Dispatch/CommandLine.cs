@@ -99,6 +99,7 @@ public static class CommandLine
         ExplainVerb.AddTo(root, client, terminal);
         EventsVerb.AddTo(root, client, terminal);
         SlotVerbs.AddTo(root, client, terminal);
+        ArchiveVerb.AddTo(root, client, terminal);
         ModeVerbs.AddTo(root, client, terminal);
         RemoveVerb.AddTo(root, client, terminal);
         ClusterRoleVerbs.AddTo(root, client, terminal);

@@ -30,6 +30,7 @@ internal static class HelpDetails
         "events" => "Each line shows the time, the event number, the event and the rule id. The newest 1,000 events are kept.",
         "secrets" => "Run the command after each step of a password change. Equal letters mean equal passwords. "
             + "The exit status is 1 if the members differ, a member does not answer, or the password of a role is unknown or not configured.",
+        "archive" => "The exit code is 1 while the archive has a gap.",
         "slots" => "--drop is refused if the slot is in use, or if the cluster would create the slot again.",
         "on" => "The command is refused for the leader. Run 'switchover' first.",
         "fence" => "The fence survives restarts of the agent and the host. Fencing the leader causes a failover. "

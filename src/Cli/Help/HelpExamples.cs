@@ -32,6 +32,8 @@ internal static class HelpExamples
         "secrets",
         "slots",
         "slots --drop old_subscriber",
+        "archive",
+        "archive --dismiss-gaps",
         "check cluster_has_leader",
         "check hot_standby_delay --warning 16MB --critical 1GB",
         "upgrade --to 18 --check",

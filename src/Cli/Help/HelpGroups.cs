@@ -9,7 +9,7 @@ internal static class HelpGroups
     public static IReadOnlyList<(string Title, string[] Commands)> All { get; } =
     [
         ("Run and set up a node", ["init", "join", "token", "run", "witness", "migrate", "completion"]),
-        ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "check", "doctor", "version"]),
+        ("Inspect the cluster", ["list", "topology", "watch", "explain", "events", "history", "slots", "archive", "check", "doctor", "version"]),
         ("Connect to PostgreSQL", ["dsn", "query"]),
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),

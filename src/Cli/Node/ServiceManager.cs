@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Hosting.Systemd;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Node;
 
@@ -103,6 +104,9 @@ public sealed class ServiceManager : IDisposable
         {
             if (ReferenceEquals(now, seen)) return;
             seen = now;
+            // At TimeoutStopSec systemd would kill the agent, and the guard would then kill a server that is still writing.
+            if (isStopping && now.ActionProgress.Length > 0 && now.Report.Problems.Items.All(static problem => problem.Code != ProblemCodes.CommandStalled))
+                Tell("EXTEND_TIMEOUT_USEC=120000000");
             string status = StatusLine.Of(now);
             if (status == told) return;
             told = status;

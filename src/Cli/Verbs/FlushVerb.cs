@@ -68,7 +68,8 @@ internal static class FlushVerb
 
     private static async Task FlushSwitchoverAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
-        if (view.Document.ScheduledSwitchover is null)
+        // A switchover can also be cancelled while the leader prepares it.
+        if (view.Document.ScheduledSwitchover is null && view.Leader?.Raft?.Job is null)
         {
             terminal.Output.WriteLine("No pending scheduled switchover");
             return;

@@ -69,7 +69,7 @@ internal static class SwitchoverCheck
     {
         if (raft.ArchiveWaiting is > 1 and var waiting)
             yield return $"{waiting} WAL files are waiting for archive_command on {name}. "
-                + $"{name} will archive the remaining files before it follows the new primary";
+                + $"{name} will archive the remaining files in the background";
         var open = raft.Transactions ?? new();
         if (open.OldestSeconds is > 0 and var age)
             yield return $"a transaction has been open for {age} s and would be rolled back ({open.Oldest})";

@@ -49,7 +49,7 @@ internal static class SwitchoverVerbs
         var loss = new Option<bool>("--accept-data-loss")
         {
             Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
-            + "was reverted to older data, or was promoted manually"
+            + "was reverted to older data, was promoted manually, or waits for the WAL archive"
         };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };
@@ -147,7 +147,8 @@ internal static class SwitchoverVerbs
 
         var candidates =
             view.Members.Where(
-                m => m.Name != current && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
+                m => (m.Name != current || (wish.AcceptsDataLoss && wish.Candidate == current))
+                    && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
             .Select(ClusterView.Name).Order(StringComparer.Ordinal).ToList();
         if (candidates.Count == 0)
         {
@@ -214,7 +215,7 @@ internal static class SwitchoverVerbs
     }
 
     /// <summary>
-    /// What waits for archive_command on the primary is archived late, and the former primary follows later: whoever asks should know before.
+    /// What waits for archive_command on the primary is archived late: whoever asks should know before.
     /// </summary>
     private static async Task TellArchiveAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
@@ -222,7 +223,7 @@ internal static class SwitchoverVerbs
         {
             terminal.Error.WriteLine(
                 $"Note: {waiting} WAL files are waiting for archive_command on {leader.Name}. "
-                    + $"{leader.Name} will archive the remaining files before it follows the new primary.");
+                    + $"{leader.Name} will archive the remaining files in the background.");
         }
     }
 
@@ -274,6 +275,8 @@ internal static class SwitchoverVerbs
                 cancellation)
             : cluster.Api.ChangeAsync(node, HttpMethod.Post, "/failover",
                 new FailoverRequest(candidate, AcceptDataLoss: wish.AcceptsDataLoss ? true : null), cancellation), terminal);
+        if (answer.Code == ReplyCodes.HandoverUnknown)
+            answer = await HandoverWait.ContinueAsync(cluster, answer, view.Leader?.Name, wish.IsSwitchover, terminal, cancellation);
         if (answer.Status is 200 or 202)
         {
             terminal.Output.WriteLine($"{ClusterVerb.Timestamp()} {answer.Body}");

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
@@ -30,7 +31,7 @@ internal sealed unsafe class GuardServer : IDisposable
     private readonly InstanceController controller;
     private readonly GuardFence? fence;
     private readonly GuardAddresses addresses;
-    private readonly Reaper reaper = new();
+    private readonly Reaper reaper;
     private readonly byte[] buffer = new byte[GuardMessage.MaximumBytes];
     private readonly List<(GuardConnection Connection, long SinceMs)> waiting = [];
     private readonly InstanceLock ofPlace;
@@ -57,6 +58,7 @@ internal sealed unsafe class GuardServer : IDisposable
     internal GuardServer(GuardFiles files, string version, ImmutableArray<string> notes, long graceMs, InstanceLock ofPlace, InstanceLock ofDirectory)
     {
         this.files = files;
+        reaper = new((pid, exit) => RunningCalls.Reaped(files.Directory, pid, exit.IsSuccess));
         leaseFile = new(files);
         this.ofPlace = ofPlace;
         this.ofDirectory = ofDirectory;

@@ -35,6 +35,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         if (!settings.Parameters.ContainsKey("ident_file")) Line("ident_file", files.Ident);
         text.Append("\n# recovery\n");
         foreach ((string name, string value) in Recovery(role, majorVersion)) Line(name, value);
+        if (role is not ConfiguredRole.Recovery) text.Append(CultureInfo.InvariantCulture, $"include_if_exists {Quote(ArchiveOverrides.FileName)}\n");
         text.Append(CultureInfo.InvariantCulture, $"\n# synchronous replication\ninclude_if_exists {Quote(SynchronousNames.FileName)}\n");
         if (GuardsFeeds(majorVersion)) text.Append(CultureInfo.InvariantCulture, $"\n# logical slots\ninclude_if_exists {Quote(AwaitedStandbys.FileName)}\n");
         return text.ToString();
@@ -128,7 +129,6 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
             result["sync_replication_slots"] = role is ConfiguredRole.Standby { Upstream.Address.Host.Length: > 0, HasLogicalWal: true } ? "on" : "off";
         if (upstream is not null)
             foreach ((string name, string value) in upstream.RecoveryConf) result[name] = value;
-        if (role is ConfiguredRole.Standby { WithoutArchive: true }) result["restore_command"] = "";
         return result;
     }
 

@@ -199,6 +199,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             string before = DurableFile.ReadOrNull(ConfigurationFile) ?? "";
             string after = Render(role, majorVersion);
             new SynchronousNames(settings).MakeMissing();
+            new ArchiveOverrides(settings).MakeMissing();
             if (conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).MakeMissing();
             Note(ConfigurationFile, DurableFile.WriteIfChanged(ConfigurationFile, after, files.ModeOf(ConfigurationFile, mode)));
             if (!conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).Remove();

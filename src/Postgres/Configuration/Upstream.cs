@@ -45,9 +45,6 @@ public abstract record ConfiguredRole
         /// </summary>
         public bool HasLogicalWal { get; init; } = true;
 
-        /// <summary>Whether <c>restore_command</c> is left empty, because it hangs.</summary>
-        public bool WithoutArchive { get; init; }
-
         /// <summary>The same without a delay, whoever asked for it.</summary>
         internal Standby WithoutDelay() => this with
         {

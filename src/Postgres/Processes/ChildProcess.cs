@@ -29,6 +29,8 @@ internal sealed record ChildSpec
     internal ProgressLimit? Progress { get; init; }
     /// <summary>The data directory that a user's command writes to (<see cref="WriterMark"/>), or null.</summary>
     internal string? WritesTo { get; init; }
+    /// <summary>The mark that it gets before it can read its <see cref="Input"/>, or null.</summary>
+    internal ArchiveMark? Archives { get; init; }
     /// <summary>Runs after a failure, before <see cref="Tool"/> kills the marked processes that the program has left behind.</summary>
     internal Func<Task> BeforeKill { get; init; } = static () => Task.CompletedTask;
     /// <summary>Whether it gets the variables that Kubernetes sets, which kubectl and client libraries need.</summary>
@@ -128,6 +130,7 @@ internal sealed unsafe class ChildProcess : IDisposable
         FileStream? output = pipe[0] < 0 ? null
             : new FileStream(new Microsoft.Win32.SafeHandles.SafeFileHandle(pipe[0], ownsHandle: true), FileAccess.Read, bufferSize: 0);
         if (spec.WritesTo is { } directory) new WriterMark(directory).Set(pid);
+        spec.Archives?.Set(pid);
         if (input[1] >= 0) Feed(input[1], spec.Input!.Value);
         return (new(watch, output), null);
     }

@@ -5,7 +5,7 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <summary>Runs a user's command that the agent waits for (<c>pre_promote</c>, <c>before_stop</c>), as Patroni does it: without a shell.</summary>
 public static class HookCommand
 {
-    private static readonly TimeSpan KillLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan KillLimit = TimeSpan.FromSeconds(2), StartLimit = TimeSpan.FromMinutes(5);
 
     /// <summary>Runs it; null when it is not configured or succeeded, else why not.</summary>
     /// <param name="command">Split into words as a shell does it.</param>
@@ -29,7 +29,8 @@ public static class HookCommand
         ProgressMonitor? monitor = null;
         try
         {
-            (ChildProcess? child, string? error) = await starting.WaitAsync(progress?.Standstill < limit ? progress.Standstill : limit, timeout.Token);
+            (ChildProcess? child, string? error) =
+                await starting.WaitAsync(progress?.Standstill < StartLimit ? progress.Standstill : StartLimit, timeout.Token);
             if (child is null) return $"'{command}' could not be run: {error}";
             monitor = progress is null ? null : ProgressMonitor.OfProgram(child.Pid, progress);
             ProcessExit exit = await child.Exited.WaitAsync(timeout.Token).WaitAsync(monitor?.Hung ?? default);
@@ -42,6 +43,7 @@ public static class HookCommand
             await Task.WhenAny(EndAsync(starting), Task.Delay(KillLimit, CancellationToken.None));
             return cancellation.IsCancellationRequested
                 ? $"'{command}' was killed, because the operation was cancelled"
+                : error is TimeoutException && !(progress?.Standstill < StartLimit) ? $"'{command}' could not be started; check its file system"
                 : isHung ? progress!.Failure
                 : $"'{command}' did not finish within {limit.TotalSeconds:0} s";
         }

@@ -223,23 +223,6 @@ public sealed partial class InstanceController : IDisposable
     public int EndProcesses(IReadOnlyCollection<int> processes) =>
         processes.Count == 0 ? 0 : SignalServers(Libc.SigTerm, process => process.Pid != Current?.Pid && processes.Contains(process.Pid));
 
-    /// <summary>
-    /// Lets the archiver of a server that shuts down come to the end of the file that it is at: it begins no other after SIGTERM (pgarch.c). Killed in the
-    /// middle it would leave half a file in the archive, which many commands never replace.
-    /// </summary>
-    /// <param name="limit">How long that may take.</param>
-    /// <returns>Whether there was one, and it has ended.</returns>
-    public async Task<bool> EndArchiverAsync(TimeSpan limit)
-    {
-        InstanceProcess[] archivers = [.. Scan().All.Where(static process => process.IsServer && Archiver.Is(process.Pid))];
-        // What it starts is called like it for a moment.
-        if (archivers.FirstOrDefault(one => archivers.All(other => other.Pid != one.ParentPid)) is not { } archiver) return false;
-        using ProcessWatch? watch = ProcessWatch.TryOpen(archiver.Pid);
-        // Who still is one is the very process that is held.
-        if (watch is null || !Archiver.Is(archiver.Pid) || watch.Signal(Libc.SigTerm) != 0) return false;
-        return await Task.WhenAny(watch.Exited, Task.Delay(limit)) == watch.Exited;
-    }
-
     private int SignalServers(int signal, Func<InstanceProcess, bool> isMeant)
     {
         List<ProcessWatch> watches = [.. Scan().All.Where(process => process.IsServer && isMeant(process))
@@ -282,7 +265,7 @@ public sealed partial class InstanceController : IDisposable
             }
             await Task.Delay(ScanPause, cancellation);
         }
-        while (Stopwatch.GetElapsedTime(begin) < timeout);
+        while (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(begin) < timeout);
         return new StopResult.TimedOut(left);
     }
 

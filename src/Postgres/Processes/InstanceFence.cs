@@ -106,7 +106,7 @@ internal sealed class InstanceFence : IDisposable
         bool found = false;
         for (int i = 0; i < victims.Count; i++)
         {
-            if (victims[i] == head || IsDead(victims[i])) continue;
+            if (victims[i] == head || IsDead(victims[i]) || IsArchiveCall(victims[i])) continue;
             found = true;
             KillNumber(victims[i]);
         }
@@ -132,16 +132,20 @@ internal sealed class InstanceFence : IDisposable
         // Examining another program can wait for a disk, and must not delay the kill of a backend. While servers are left, a later blow does it.
         if (victims.Count == 0)
             for (int i = 0; i < others.Count; i++) AddIfOfInstance(others[i]);
+        int examined = victims.Count;
         // Without a known postmaster any of them may be one. Their children are added behind them.
         if (head == 0)
             for (int i = 0; i < victims.Count; i++)
                 if (!IsChildOfVictim(victims[i]) && !KnowsChildren(victims[i])) spared.Add(victims[i]);
         // Children first: an orphan that left the directory would not be known again for what it is.
         for (int i = victims.Count - 1; i >= 0; i--)
-            if (!spared.Contains(victims[i])) Kill(victims[i]);
+            if (!spared.Contains(victims[i]) && !(i >= examined && IsArchiveCall(victims[i]))) Kill(victims[i]);
         hidden |= victims.IsFull || others.IsFull || spared.Count > 0;
         return victims.Count > 0;
     }
+
+    /// <summary>Reads no memory, so it delays no kill. An archiver under another name is still found in the data directory.</summary>
+    private bool IsArchiveCall(int pid) => ArchiveMark.IsAnyOn(pid) && !ProcessKinds.HasServerName(Table, pid);
 
     private void AddIfOfInstance(int pid)
     {

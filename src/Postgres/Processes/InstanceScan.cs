@@ -55,6 +55,7 @@ internal sealed class InstanceScan(ProcessTable table)
             for (int i = 0; i < children.Count; i++)
             {
                 int child = children[i];
+                if (ProcessKinds.IsSpared(table, child)) continue;
                 if (child != self && !Found.ContainsKey(child) && Inspect(child, ProcessKinds.HasServerName(table, child))) parents.Enqueue(child);
             }
         }

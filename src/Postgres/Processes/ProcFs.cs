@@ -25,6 +25,16 @@ internal static class ProcFs
     /// <summary>The command line, or the title that the process gave itself, each word ended by a zero byte; null when the process is gone.</summary>
     internal static string? CommandLineOf(int pid) => DurableFile.TryRead($"/proc/{pid}/cmdline");
 
+    /// <summary>The children of a process; empty when it is gone.</summary>
+    internal static int[] ChildrenOf(int pid)
+    {
+        const int MostChildren = 4096;
+        using ProcessTable table = new();
+        using PidSet children = new(MostChildren);
+        _ = table.Family(pid, children);
+        return [.. Enumerable.Range(0, children.Count).Select(index => children[index])];
+    }
+
     internal static ProcessStat? Parse(ReadOnlySpan<byte> stat) => ProcessTable.StateIn(stat) is var state and not '?'
         ? new(Encoding.UTF8.GetString(ProcessTable.CommandIn(stat)), state, ProcessTable.ParentIn(stat), ProcessTable.StartIn(stat))
         : null;

@@ -3,7 +3,7 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <summary>What a process is whose working directory is the data directory.</summary>
 internal enum ProcessKind
 {
-    /// <summary>An operator's program, or a process that has ended. It is neither killed nor waited for.</summary>
+    /// <summary>An operator's program, an <c>archive_command</c>, or a process that has ended. It is neither killed nor waited for.</summary>
     Unrelated,
     /// <summary>A postmaster, a backend or a single-user server.</summary>
     Server,
@@ -27,6 +27,9 @@ internal static class ProcessKinds
         return length > 0 && ProcessTable.IsServerName(ProcessTable.CommandIn(stat[..length]));
     }
 
+    /// <summary>Whether a process belongs to an <c>archive_command</c>, which may outlive PostgreSQL.</summary>
+    internal static bool IsSpared(ProcessTable table, int pid) => ArchiveMark.IsAnyOn(pid) && Of(table, pid) == ProcessKind.Unrelated;
+
     /// <summary>Examines a process. Unless it has the server's name, its memory is read, which can wait for a disk.</summary>
     internal static ProcessKind Of(ProcessTable table, int pid)
     {
@@ -41,6 +44,7 @@ internal static class ProcessKinds
         // The segments of desktop programs are private: their key is 0.
         if (found && (table.Contains(pid, "/maps"u8, " /SYSV00000000"u8, out bool isPrivate) != 0 || !isPrivate)) return ProcessKind.Server;
         found = false;
+        if (error == 0 && ArchiveMark.IsAnyOn(pid)) return ProcessKind.Unrelated;
         // The agent and PostgreSQL start their programs in sessions without a terminal.
         if (ProcessTable.TerminalIn(stat) != 0) return ProcessKind.Unrelated;
         if (IsUnmarkedTool(pid, stat)) return ProcessKind.Helper;

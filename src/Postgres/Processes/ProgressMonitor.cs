@@ -20,15 +20,30 @@ public sealed class ProgressMonitor : IDisposable
     /// <summary>Cancelled when the limit is reached. The caller ends the program.</summary>
     public CancellationToken Hung => hung.Token;
 
-    /// <summary>Watches a server that is asked for a checkpoint or a shutdown.</summary>
+    /// <summary>Watches a server that is asked for a shutdown.</summary>
     /// <param name="postmaster">The server.</param>
     /// <param name="limit">The limit.</param>
-    /// <param name="mayIdle">Whether nothing is asked of the server at the moment.</param>
-    public static ProgressMonitor OfServer(Postmaster postmaster, ProgressLimit limit, Func<bool> mayIdle)
+    public static ProgressMonitor OfServer(Postmaster postmaster, ProgressLimit limit)
     {
         var activity = new ProcessActivity(postmaster.Pid, isServer: true);
         return Start(postmaster.Pid, limit,
-            () => ProcFs.ReadStat(postmaster.Pid) is not { State: 'T' } && (activity.HasAdvanced() || mayIdle()));
+            () => ProcFs.ReadStat(postmaster.Pid) is not { State: 'T' } && activity.HasAdvanced());
+    }
+
+    /// <summary>Watches the checkpointer of a server that has clients.</summary>
+    /// <param name="postmaster">The server.</param>
+    /// <param name="limit">The limit.</param>
+    /// <param name="written">Gets the bytes that the checkpointer has written since this call, once a second.</param>
+    public static ProgressMonitor OfCheckpoint(Postmaster postmaster, ProgressLimit limit, Action<long> written)
+    {
+        int pid = ProcFs.ChildrenOf(postmaster.Pid).FirstOrDefault(static child => ProcessActivity.Writer().IsMatch(ProcFs.CommandLineOf(child) ?? ""));
+        long before = ProcessActivity.BytesOf(pid);
+        var activity = new ProcessActivity(postmaster.Pid, isServer: true) { OnlyWriters = true };
+        return Start(pid, limit, () =>
+        {
+            written(Math.Max(0, ProcessActivity.BytesOf(pid) - before));
+            return activity.HasAdvanced();
+        });
     }
 
     /// <summary>Watches a program, its descendants, and the data directory that it fills, if any.</summary>
@@ -59,6 +74,7 @@ public sealed class ProgressMonitor : IDisposable
             standstill = advanced && !hung.IsCancellationRequested ? TimeSpan.Zero : standstill + Interval;
             string what = $"{limit.Name} (process {pid}) makes no progress";
             Report(standstill < ReportAfter && standstill < limit.Standstill / 2 ? ""
+                : limit.Standstill == TimeSpan.MaxValue ? $"{what}; check what the process is waiting for, and kill it if it hangs"
                 : standstill < limit.Standstill + ReportAfter
                     ? $"{what}, and will be killed after {limit.Standstill.TotalSeconds:0.#} s without progress; check "
                         + "what the process is waiting for"

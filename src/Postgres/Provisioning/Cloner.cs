@@ -53,6 +53,9 @@ public abstract record CloneResult
 /// <summary>Makes the data directory a copy of another member's, by the configured methods in order.</summary>
 public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> logger)
 {
+    /// <summary>Tells a clone from a backup that can be restored.</summary>
+    internal const string Label = "patroni-raft clone";
+
     private static readonly ReplicaMethod BaseBackup = new() { Name = "basebackup" };
 
     /// <inheritdoc cref="ProgressLimit.Report"/>
@@ -205,6 +208,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             option => !PostgresqlSchema.BaseBackupOfAgent.Contains(option.Name)
                 && (option.Name != "compress" || (majorVersion >= 15 && option.Value?.StartsWith("server", StringComparison.Ordinal) == true)))];
         List<string> arguments = ["-D", settings.DataDir, "-X", "stream", "--dbname", conninfo, "--progress", "--no-password", "--no-sync"];
+        arguments.Add($"--label={Label}");
         if (source.SlotName is { } slot) arguments.Add($"--slot={slot}");
         // An unthrottled checkpoint on the source: without it the copy may begin minutes later.
         if (options.All(static option => option.Name != "checkpoint")) arguments.Add("--checkpoint=fast");

@@ -1,6 +1,5 @@
 using System.Globalization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
@@ -16,7 +15,16 @@ public sealed class ForeignTimelines(PostgresSettings settings)
     /// <summary>The start of the command-line option that fixes the timeline.</summary>
     public const string Option = "--recovery_target_timeline=";
 
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(3), FetchLimit = TimeSpan.FromMinutes(1);
+
+    /// <summary>Whether the archive has the history file of a timeline; null if <c>restore_command</c> gave no answer in time.</summary>
+    public async Task<bool?> IsArchivedAsync(TimelineId timeline, TimeSpan limit, CancellationToken cancellation)
+    {
+        if (RestoreCommand.Of(settings) is not { } command) return false;
+        (string? text, bool hasEnded) =
+            await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, limit, cancellation);
+        return hasEnded ? text is not null : null;
+    }
 
     /// <summary>Whether <c>pg_wal</c> holds the history file of a timeline.</summary>
     public bool HasHistory(TimelineId timeline) => File.Exists(FileOf(timeline));
@@ -31,10 +39,10 @@ public sealed class ForeignTimelines(PostgresSettings settings)
     /// <param name="recorded">The timeline that the cluster recorded.</param>
     /// <param name="skipsNumber">Whether the cluster's history skips a timeline number after the given timeline.</param>
     /// <param name="leader">The primary, which has the history file of the recorded timeline before the archive does; null when there is none.</param>
-    /// <param name="usesArchive">Whether PostgreSQL is started with its <c>restore_command</c>.</param>
+    /// <param name="mayBeArchived">Whether the standby may find the next timeline in the archive.</param>
     /// <param name="cancellation">Cancels.</param>
     public async Task<TimelineId?> PrepareAsync(
-        TimelineId recorded, Func<TimelineId, bool> skipsNumber, PostgresAddress? leader, bool usesArchive, CancellationToken cancellation)
+        TimelineId recorded, Func<TimelineId, bool> skipsNumber, PostgresAddress? leader, bool mayBeArchived, CancellationToken cancellation)
     {
         if ((await DataDirectory.ReadControlDataAsync(settings, cancellation)).Control is not { } control) return null;
         TimelineId own = new LocalTimelines(settings.DataDir, control).Current, newest = DataDirectory.NewestWal(settings.DataDir);
@@ -47,8 +55,8 @@ public sealed class ForeignTimelines(PostgresSettings settings)
             isForeign |= File.Exists(FileOf(stray));
             DurableFile.Delete(FileOf(stray));
         }
-        if (Command is null) return null;
-        isForeign = isForeign || skipsNumber(own) || (usesArchive && await FetchAsync(recorded.Next, cancellation) is not null);
+        if (RestoreCommand.Of(settings) is null) return null;
+        isForeign = isForeign || skipsNumber(own) || mayBeArchived;
         if (!isForeign) return null;
         if (recorded.Value > 1 && !File.Exists(FileOf(recorded)) && leader is { } address
             && (await LeaderInspection.ReadAsync(address, settings, Limit, cancellation)).Leader?.History is { } history && history.Timeline == recorded)
@@ -70,13 +78,8 @@ public sealed class ForeignTimelines(PostgresSettings settings)
         commandLine.Split('\0').LastOrDefault(static word => word.StartsWith(Option, StringComparison.Ordinal)) is { } option
         && uint.TryParse(option.AsSpan(Option.Length), NumberStyles.None, CultureInfo.InvariantCulture, out uint number) ? new(number) : default;
 
-    private string? Command => UserFileTrial.InForce(settings, "restore_command",
-        settings.RecoveryConf.GetValueOrDefault("restore_command") ?? settings.Parameters.GetValueOrDefault("restore_command")) is { Length: > 0 } command
-        ? command
-        : null;
-
-    private async Task<string?> FetchAsync(TimelineId timeline, CancellationToken cancellation) => Command is { } command
-        ? await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, Limit, cancellation)
+    private async Task<string?> FetchAsync(TimelineId timeline, CancellationToken cancellation) => RestoreCommand.Of(settings) is { } command
+        ? (await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, FetchLimit, cancellation)).Text
         : null;
 
     private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataFileMode.Of(settings.DataDir));

@@ -15,23 +15,26 @@ public sealed record RecoveryLook(RecoveryView View, int StartupPid, long Ticks,
 /// <summary>Watches the startup process and the <c>restore_command</c> that it runs. The observer and the running action share one.</summary>
 public sealed class RecoveryMonitor
 {
-    private const long IdleMs = 1_000, IdleBesideCommandMs = 5_000;
+    private const long IdleMs = 1_000, IdleBesideCommandMs = 5_000, BetweenCallsMs = 200;
     private static readonly string[] Destinations = ["RECOVERYXLOG", "RECOVERYHISTORY"];
     private readonly Lock gate = new();
     private (int Pid, long Ticks, long SinceMs) work;
     private (int Pid, long Bytes, long SinceMs) command;
     private long commandSeenMs;
-    private long? withoutArchiveSinceMs;
+    private long? withoutArchiveSinceMs, busySinceMs;
     private int startsWithoutArchive;
 
     /// <summary>Takes note of whether PostgreSQL is configured without its <c>restore_command</c> from now on.</summary>
     public void Configured(bool withoutArchive)
     {
-        lock (gate)
-        {
-            withoutArchiveSinceMs = withoutArchive ? BootClock.NowMs : null;
-            if (withoutArchive) startsWithoutArchive++;
-        }
+        lock (gate) withoutArchiveSinceMs = withoutArchive ? withoutArchiveSinceMs ?? BootClock.NowMs : null;
+    }
+
+    /// <summary>Takes note of a start.</summary>
+    /// <param name="endsCall">Whether it belongs to a restart that ends a call of <c>restore_command</c>.</param>
+    public void Starting(bool endsCall)
+    {
+        lock (gate) (withoutArchiveSinceMs, busySinceMs, startsWithoutArchive) = (null, null, startsWithoutArchive + (endsCall ? 1 : 0));
     }
 
     /// <summary>The view of a server that streams or is a primary, and so waits for no command.</summary>
@@ -39,7 +42,7 @@ public sealed class RecoveryMonitor
     {
         lock (gate)
         {
-            startsWithoutArchive = 0;
+            (startsWithoutArchive, busySinceMs) = (0, null);
             return Known(postmaster);
         }
     }
@@ -58,11 +61,14 @@ public sealed class RecoveryMonitor
             long now = BootClock.NowMs;
             if (!found.IsWaiting || (found.Pid, found.Ticks) != (work.Pid, work.Ticks)) work = (found.Pid, found.Ticks, now);
             if ((found.Child, bytes) != (command.Pid, command.Bytes)) command = (found.Child, bytes, now);
+            // A look can fall between two calls.
+            busySinceMs = restores ? busySinceMs ?? now : now - commandSeenMs < BetweenCallsMs ? busySinceMs : null;
             if (found.Child > 0) commandSeenMs = now;
             RecoveryView view = Known(postmaster) with
             {
                 IsIdle = now - work.SinceMs >= (commandSeenMs >= work.SinceMs && now - commandSeenMs < IdleMs ? IdleBesideCommandMs : IdleMs),
                 RestoreSilentMs = restores ? now - command.SinceMs : 0,
+                RestoreBusyMs = now - (busySinceMs ?? now),
             };
             return new(view, found.Pid, found.Ticks, now - Math.Max(work.SinceMs, commandSeenMs));
         }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -40,21 +41,33 @@ internal static partial class RestoreCommand
         return result.IsSuccess;
     }
 
-    /// <summary>A history file from the archive; null when the command does not deliver it in time. No recovery may run in the data directory.</summary>
-    public static async Task<string?> ReadHistoryAsync(string command, string name, string dataDir, TimeSpan limit, CancellationToken cancellation)
+    /// <summary>The configured command, also while it is suspended; null if there is none.</summary>
+    public static string? Of(PostgresSettings settings) => UserFileTrial.InForce(settings, "restore_command",
+        settings.RecoveryConf.GetValueOrDefault("restore_command") ?? settings.Parameters.GetValueOrDefault("restore_command")) is { Length: > 0 } command
+        ? command
+        : null;
+
+    /// <summary>A history file from the archive, or null; and whether the command ended in time. No recovery may run in the data directory.</summary>
+    public static async Task<(string? Text, bool HasEnded)> ReadHistoryAsync(
+        string command, string name, string dataDir, TimeSpan limit, CancellationToken cancellation)
     {
         const string Destination = "pg_wal/RECOVERYHISTORY";
         string path = Path.Combine(dataDir, Destination);
         File.Delete(path);
-        string? text = (await RunAsync(command, name, Destination, dataDir, limit, cancellation)).IsSuccess ? DurableFile.ReadOrNull(path) : null;
+        ToolResult result = await RunAsync(command, name, Destination, dataDir, limit, cancellation);
+        string? text = result.IsSuccess ? DurableFile.ReadOrNull(path) : null;
         File.Delete(path);
         cancellation.ThrowIfCancellationRequested();
-        return text;
+        return (text, result.Exit is not null);
     }
+
+    /// <summary>Replaces the placeholders of a <c>restore_command</c> or an <c>archive_command</c>.</summary>
+    public static string Expand(string command, string name, string path, string restartPoint = "000000000000000000000000") =>
+        Placeholder().Replace(command, found => found.Value switch { "%f" => name, "%p" => path, "%r" => restartPoint, _ => "%" });
 
     private static Task<ToolResult> RunAsync(string command, string name, string destination, string dataDir, TimeSpan? limit, CancellationToken cancellation)
     {
-        string line = Placeholder().Replace(command, found => found.Value switch { "%f" => name, "%p" => destination, "%r" => new('0', 24), _ => "%" });
+        string line = Expand(command, name, destination);
         return Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = dataDir }, limit, cancellation: cancellation);
     }
 

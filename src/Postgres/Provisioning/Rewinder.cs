@@ -226,8 +226,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
     }
 
     /// <summary>Whether the server has a <c>restore_command</c>, also one among its parameters or in people's own file.</summary>
-    internal static bool HasRestoreCommand(PostgresSettings settings) => UserFileTrial.InForce(settings, "restore_command",
-        settings.RecoveryConf.GetValueOrDefault("restore_command") ?? settings.Parameters.GetValueOrDefault("restore_command")) is { Length: > 0 };
+    internal static bool HasRestoreCommand(PostgresSettings settings) => RestoreCommand.Of(settings) is not null;
 
     private ChildSpec RewindSpec(PostgresAddress leader, ControlData control, string passFile)
     {

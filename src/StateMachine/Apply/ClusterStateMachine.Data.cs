@@ -132,4 +132,14 @@ public static partial class ClusterStateMachine
         Members = context.State.Members.ToImmutableSortedDictionary(
             static pair => pair.Key, static pair => pair.Value with { HighWater = null, PromotedByHand = null, Reclones = null }),
     };
+
+    private static Outcome SetArchive(ApplyContext context, SetArchiveState c)
+    {
+        if (context.State.FeatureLevel < FeatureLevels.ArchiveLevel)
+            return context.Reject(OutcomeCode.FeatureLevel, Why.ArchiveLater.Of(context.State.FeatureLevel, FeatureLevels.ArchiveLevel));
+        long version = context.State.Archive?.Version ?? 0;
+        if (version != c.ExpectedVersion) return context.Reject(OutcomeCode.StaleVersion, Why.OtherArchiveVersion.Of(version, c.ExpectedVersion));
+        context.State = context.State with { Archive = c.Archive is null ? null : c.Archive with { Version = context.Index } };
+        return context.Accept();
+    }
 }

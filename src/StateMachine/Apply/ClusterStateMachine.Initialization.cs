@@ -97,6 +97,7 @@ public static partial class ClusterStateMachine
         {
             SystemIdentifier = 0,
             Upgrade = null,
+            Archive = null,
             Config = new("{}", context.Index),
             ConfigVersions = null,
             Sync = SyncState.None,

@@ -101,6 +101,7 @@ public static partial class ClusterStateMachine
         CommandTag.FinishUpgrade => Finish(context, (FinishUpgrade)c),
         CommandTag.IssueJoinToken => JoinTokenRules.Issue(context, (IssueJoinToken)c),
         CommandTag.UseJoinToken => JoinTokenRules.Use(context, (UseJoinToken)c),
+        CommandTag.SetArchiveState => SetArchive(context, (SetArchiveState)c),
     };
 #pragma warning restore CS8524
 }

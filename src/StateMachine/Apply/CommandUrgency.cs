@@ -10,6 +10,7 @@ public static class CommandUrgency
     {
         TouchMember touch => !result.Events.IsEmpty && !result.State.IsNonVoter(touch.Node),
         RenewLeader renewal => result.State.IsNonVoter(renewal.Node),
+        SetArchiveState => false,
         _ => true,
     };
 }

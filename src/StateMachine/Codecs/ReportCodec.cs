@@ -5,9 +5,13 @@ namespace Patroni.Raft.StateMachine.Codecs;
 /// <summary>Binary form of a <see cref="MemberReport"/>.</summary>
 internal static class ReportCodec
 {
-    /// <summary>Whether the report has a field of feature level 7. Other reports keep the form that earlier versions read.</summary>
+    /// <summary>Feature level 7 knows only the first flag, and reads the byte as a Boolean value.</summary>
+    private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, AllFlags = 7;
+
+    /// <summary>Whether the report has a field of feature level 7 or later. Other reports keep the form that earlier versions read.</summary>
     public static bool IsExtended(MemberReport report) =>
-        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty;
+        report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty
+        || report.PreparesStop || report.UsesArchive;
 
     public static void Write(WireWriter w, MemberReport r)
     {
@@ -38,7 +42,7 @@ internal static class ReportCodec
         w.Bool(r.IsReverted);
         w.Bool(r.CannotReachLeader);
         w.Bool(r.CannotReachRemote);
-        w.Bool(r.Flushed is not null);
+        w.Byte((byte)((r.Flushed is null ? 0 : HasFlushed) | (r.PreparesStop ? PreparesStop : 0) | (r.UsesArchive ? UsesArchive : 0)));
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);
         w.UInt64(flushed.Lsn.Value);
@@ -78,7 +82,14 @@ internal static class ReportCodec
             IsReverted = r.Bool(),
             CannotReachLeader = r.Bool(),
             CannotReachRemote = r.Bool(),
-            Flushed = r.Bool() ? new(new(r.UInt32()), new(r.UInt64())) : null,
+        };
+        byte flags = r.Byte();
+        if (flags > AllFlags) throw new UndecodableException("A report has unknown flags.");
+        report = report with
+        {
+            PreparesStop = (flags & PreparesStop) != 0,
+            UsesArchive = (flags & UsesArchive) != 0,
+            Flushed = (flags & HasFlushed) != 0 ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };
         return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
     }

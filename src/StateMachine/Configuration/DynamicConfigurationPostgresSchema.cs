@@ -161,7 +161,7 @@ public static class PostgresqlSchema
         Of("pg_ident", SettingType.TextList, "Lines of pg_ident.conf."),
         Of("custom_conf", SettingType.Text, "File to include instead of postgresql.base.conf.", "", Local),
         UserMap("recovery_conf", "Additional recovery settings, such as restore_command."),
-        Ranged("pg_ctl_timeout", SettingType.Duration, "Timeout for a start, stop or restart of PostgreSQL.", 0, LeaseTimings.MaxMs, "60"),
+        Ranged("pg_ctl_timeout", SettingType.Duration, "How long the agent waits for a start of PostgreSQL, and for a checkpoint or a tool that makes no progress.", 0, LeaseTimings.MaxMs, "60"),
     ];
 
     private static IEnumerable<SettingSchema> Replication() =>
@@ -185,6 +185,6 @@ public static class PostgresqlSchema
         Of("pre_promote", SettingType.Text, "Command to run before a promotion. If the command fails or exceeds primary_start_timeout, the node releases the lease."),
         Of("post_upgrade", SettingType.Text,
             "Command to run on each member after a major upgrade or its rollback. The member does not use the WAL archive until the command succeeds."),
-        Of("before_stop", SettingType.Text, "Command to run before PostgreSQL stops. The agent waits up to pg_ctl_timeout (at least 30 s) and ignores the exit code."),
+        Of("before_stop", SettingType.Text, "Command to run before PostgreSQL stops. The agent waits for the command, and ignores the exit code."),
     ];
 }

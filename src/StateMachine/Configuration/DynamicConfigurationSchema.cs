@@ -42,7 +42,7 @@ public static class DynamicConfigurationSchema
                 Dynamic),
             Ranged("master_start_timeout", SettingType.Duration, "Older spelling of primary_start_timeout.", 0, LeaseTimings.MaxMs, "", Dynamic),
             Ranged("primary_stop_timeout", SettingType.Duration,
-                "With synchronous_mode: how long the primary may take to stop before PostgreSQL is killed. Otherwise, or with 0, pg_ctl_timeout applies.", 0,
+                "With synchronous_mode: how long the primary may take to stop before PostgreSQL is killed. Otherwise, or with 0, only a stop without progress is ended.", 0,
                 LeaseTimings.MaxMs, "0", Dynamic),
             Ranged("master_stop_timeout", SettingType.Duration, "Older spelling of primary_stop_timeout.", 0, LeaseTimings.MaxMs, "", Dynamic),
             Ranged("primary_stall_timeout", SettingType.Duration,

@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.StandbyCluster;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -60,7 +61,7 @@ public static class NodeDecisions
     {
         if (view.Observed.Kind == PeerKind.Witness) return ReadinessDecisions.OfWitness(view);
         foreach (NodeRow row in Table)
-            if (row.Decide(view) is { } decision) return decision;
+            if (row.Decide(view) is { } decision) return PlannedStops.Prepare(view, decision);
         throw new InvalidOperationException($"No row of {nameof(Table)} handles the phase {view.State.Leadership.Phase}.");
     }
 }

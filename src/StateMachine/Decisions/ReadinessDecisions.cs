@@ -66,6 +66,9 @@ public static class ReadinessDecisions
             return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
         if (action is ActionKind.Clone && view.Observed.Agent.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
+        if (view.Observed.Archive.BlocksAction && (view.Observed.Agent.ShutdownRequested || view.State.Vacancy is not null))
+            return Decision.Do(NodeRule.ActionBacklog, $"cancelling the {action} operation, which waits for the WAL archive", new CancelAction());
+        if (action == ActionKind.Promote && PromotionDecisions.WhileRestoring(view) is { } restoring) return restoring;
         if (UpgradeDecisions.CancelConversion(view) is { } cancel) return cancel;
         if (action == ActionKind.StartPrimary && StallDecisions.FailOverFromStart(view) is { } failover) return failover;
         if (QuorumDecisions.StartsReadOnlyInVain(view))

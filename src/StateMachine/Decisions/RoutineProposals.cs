@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -93,7 +94,7 @@ public static class RoutineProposals
     public static ClearRestart? OverRestart(NodeView view)
     {
         if (!view.StateIsCurrent || !view.State.Members.TryGetValue(view.Self, out Member? self) || self.ScheduledRestart is not { } restart) return null;
-        string? why = restart.WhyOver(view.Observed.Postgres.PostmasterStartUnixUs, view.UnixNowMs, view.State.Settings);
+        string? why = restart.WhyOver(view.Observed.Postgres.PostmasterStartUnixUs, PlannedStops.ScheduleUnixMs(view), view.State.Settings);
         if (why is null && view.Observed.Postgres.PostmasterStartUnixUs != 0 && !view.IsBusy && !view.State.Settings.Pause && restart.IsDue(view.UnixNowMs)
             && restart.Conditions.WhyNot(view.Report) is { } mismatch)
             why = $"restart conditions are not satisfied: {mismatch}";

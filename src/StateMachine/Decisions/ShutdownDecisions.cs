@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
@@ -54,6 +55,8 @@ internal static class ShutdownDecisions
 
     internal static Decision StopThenEnd(NodeView view, NodeRule rule, string reason)
     {
+        if (view.Server is ServerStopped && BacklogRules.DelaysExit(view))
+            return Decision.Wait(NodeRule.ShutdownArchive, "the agent is shutting down; archiving the last WAL first");
         if (view.Server is ServerStopped) return Decision.Do(rule, reason, new EndAgent(false));
         // A standby that an agent of this product started is in a directory that says so.
         bool isPeoples = ServerFacts.RunsAsPrimary(view.Server) || (view.Server is StandbyServer && !view.Observed.Directory.IsManaged);

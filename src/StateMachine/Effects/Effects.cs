@@ -110,3 +110,8 @@ public sealed record RunAction(NodeAction Action) : Effect
     /// <summary>Whether the driver must activate the watchdog first. The core sets this for its output, not in a decision.</summary>
     public bool NeedsWatchdog { get; init; }
 }
+
+/// <summary>Write checkpoints for a planned stop, beside the HA loop and for as long as they make progress.</summary>
+/// <param name="StandstillMs">After this time without progress the preparation ends, and PostgreSQL keeps running.</param>
+/// <param name="EndsArchiver">Whether the archiver is then asked to finish its file, and to begin no other.</param>
+public sealed record PrepareStop(long StandstillMs, bool EndsArchiver) : Effect;

@@ -12,6 +12,8 @@ public abstract record NodeAction
     public bool Fulfils(NodeRequest request) =>
         (request, this) is (NodeRequest.Restart, RestartAction) or (NodeRequest.Reinitialize, RemoveDataAction or CloneAction);
 
+    /// <summary>The time limits, which the core sets when the action begins.</summary>
+    public ActionLimits Limits { get; init; } = ActionLimits.None;
     /// <summary>Its kind.</summary>
     public abstract ActionKind Kind { get; }
     /// <summary>Whether it may make the instance writable, so that the fence must be armed before it.</summary>
@@ -76,7 +78,7 @@ public sealed record FollowAction(NodeName? Upstream) : NodeAction
     public override ActionKind Kind => ActionKind.Follow;
 }
 
-/// <summary>Stop cleanly; a stop that takes too long becomes a fence.</summary>
+/// <summary>Stop cleanly; a stop that reaches its limit becomes a fence.</summary>
 /// <param name="ForHandover">Whether a standby waits for the last WAL: checkpoint first, so that the stop is short.</param>
 public sealed record StopAction(bool ForHandover) : NodeAction
 {
@@ -88,7 +90,7 @@ public sealed record StopAction(bool ForHandover) : NodeAction
     /// <summary>Whether the major version changes afterwards. The stop then fails unless all WAL is archived.</summary>
     public bool IsForUpgrade { get; init; }
 
-    /// <summary>Whether a checkpoint was written right before, because clients wait by now.</summary>
+    /// <summary>Whether poolers hold the clients, so that nothing may delay the stop.</summary>
     public bool IsPrepared { get; init; }
 
     /// <inheritdoc/>
@@ -104,7 +106,7 @@ public sealed record RestartAction(Epoch? AsPrimaryUnder, NodeName? Upstream) : 
     public long? TimeoutMs { get; init; }
     /// <summary>Whether the primary comes back with the data that were restored beside its own.</summary>
     public bool TakesRestored { get; init; }
-    /// <summary>Whether the standby comes back without its <c>restore_command</c>, until its configuration is written again.</summary>
+    /// <summary>Whether the standby comes back without its <c>restore_command</c>.</summary>
     public bool WithoutArchive { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Restart;

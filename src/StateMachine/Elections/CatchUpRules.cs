@@ -40,8 +40,7 @@ internal static class CatchUpRules
         ActionResult? last = view.Memory.Actions.Last?.Context == ActionContexts.ContextOf(view.State) ? view.Memory.Actions.Last : null;
         bool isBehind = standby.ReachedLsn < (Lsn)source.EndOfWal;
         string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
-        // Following would bring back a restore_command that hangs.
-        if (standby is { Upstream: null, Recovery.WithoutArchiveSinceMs: null } && last is null && isBehind && IsNear(view, standby))
+        if (standby.Upstream is null && last is null && isBehind && IsNear(view, standby))
             return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));
         if (standby.Upstream != source.Node || last is { Succeeded: false }) return null;
         return isBehind && view.NowMs - last?.EndedMs < LimitMs

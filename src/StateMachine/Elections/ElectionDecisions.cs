@@ -33,6 +33,10 @@ internal static class ElectionDecisions
             if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !RetryRules.FailedHere(view, ActionKind.Follow))
                 return DetachForElection();
             bool isStandby = view.Server is StandbyServer { LowLimits: "" } || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
+            // A member that was refused for lag may since have fetched the WAL from the archive.
+            if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching && fetching.ReachedLsn > (Lsn)stand.EndOfWal)
+                return Decision.Do(NodeRule.ElectionWithdraw, "entering the leader election again with the WAL from the archive",
+                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member has fetched more WAL from the archive")));
             return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
                 && !view.Memory.Disks.IsTroubled && mayLead == couldLead
                 ? Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election")
@@ -59,6 +63,7 @@ internal static class ElectionDecisions
             && !(vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" }))
             return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
 
+        if (RecoveryDecisions.ResumeArchive(view, null) is { } resume) return resume;
         if (RaceBackoff(view, vacancy) is { } backoff) return backoff;
         if (YieldRules.StandsAside(view))
             return Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover");
@@ -92,7 +97,7 @@ internal static class ElectionDecisions
                 return DetachForElection();
             case StandbyServer seen when view.SeenBeforeVacancy && !(IsSoleCandidate(view, vacancy) && HasReplayedShutdown(view, vacancy, seen)):
                 return Decision.Wait(NodeRule.ElectionLookAgain, "checking the WAL position again, because the previous primary may have sent more WAL during its shutdown");
-            case StandbyServer server when EndToStandWith(view.State, server) is { IsValid: true } end:
+            case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } end:
                 var data = (PresentData)view.Data;
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
                     new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end, ReplayLsn: default, priority,
@@ -149,9 +154,13 @@ internal static class ElectionDecisions
 
     /// <summary>
     /// The end of a standby's WAL. One that applies late would have to apply everything to know it, and where it is the only member it competes with nobody.
+    /// A standby with a slow <c>restore_command</c> never shows that it waits for WAL, so its files tell the end.
     /// </summary>
-    private static Lsn<ProvenEnd> EndToStandWith(ClusterState state, StandbyServer server) =>
-        server.EndOfWal.IsValid || !RecoveryDecisions.AppliesLate(state) ? server.EndOfWal : ((Lsn)server.ReplayLsn).As<ProvenEnd>();
+    private static Lsn<ProvenEnd> EndToStandWith(NodeView view, StandbyServer server) =>
+        server.EndOfWal.IsValid ? server.EndOfWal
+        : RecoveryDecisions.AppliesLate(view.State) ? ((Lsn)server.ReplayLsn).As<ProvenEnd>()
+        : server.Recovery.End is { } end && end.Timeline == server.Timeline ? Lsn.Max(end.Lsn, server.ReplayLsn).As<ProvenEnd>()
+        : default;
 
     /// <summary>Whether a primary for the end of whose lease this election did not wait may still acknowledge commits.</summary>
     private static bool MayFormerWrite(NodeView view, Vacancy vacancy) =>

@@ -91,8 +91,11 @@ public static class HandoverLifecycle
             c.Leader is { } named && state.Leader is { } leader && named != leader
                 ? new(OutcomeCode.RequestConflict, Why.OtherLeader.Of(leader, named))
                 : null),
-        For("the candidate is not already the leader", static (state, c) =>
-            c.Candidate is { } self && self == state.Leader ? new(OutcomeCode.RequestConflict, Why.LeadsAlready.Of(self)) : null),
+        For("the candidate is not already the leader, unless the request accepts data loss for its promotion", static (state, c) =>
+            c.Candidate is { } self && self == state.Leader
+            && !(c.AcceptsDataLoss && state is { Leadership: Elected, FeatureLevel: >= FeatureLevels.ArchiveLevel })
+                ? new(OutcomeCode.RequestConflict, Why.LeadsAlready.Of(self))
+                : null),
     ];
 
     /// <summary>The state that a request is in.</summary>

@@ -17,6 +17,8 @@ public sealed record ActionMemory
     public bool PromotionOrdered { get; init; }
     /// <summary>How long the start under way may take when its request said so, in milliseconds.</summary>
     public long? StartTimeoutMs { get; init; }
+    /// <summary>The start of the election in which the standby was restarted without its <c>restore_command</c>, or null.</summary>
+    public long? SkipsArchiveAt { get; init; }
 
     internal ActionMemory Before(NodeAction action) => this with
     {

@@ -15,6 +15,8 @@ public sealed record ReplicationMemory
     public (Lsn Lsn, long AtMs, long AfterMs) WalArrived { get; init; }
     /// <summary>How far the standby had replayed at the last look, and when it was first seen there.</summary>
     public (Lsn Lsn, long AtMs) Replayed { get; init; }
+    /// <summary>When the standby was last seen streaming, in CLOCK_BOOTTIME milliseconds; 0 if never.</summary>
+    public long StreamedMs { get; init; }
     /// <summary>Whether recovery stands still over a bad record.</summary>
     public ReplayWatch Replay { get; init; } = ReplayWatch.None;
     /// <summary>Whether the upstream that refused this standby is back.</summary>
@@ -46,6 +48,7 @@ public sealed record ReplicationMemory
         return this with
         {
             LookedMs = lookedMs,
+            StreamedMs = server is StandbyServer { IsStreaming: true } ? lookedMs : StreamedMs,
             WalArrived = server is StandbyServer { IsStreaming: true } streaming && streaming.EndOfWal > WalArrived.Lsn
                 ? (streaming.EndOfWal, lookedMs, LookedMs)
                 : WalArrived,

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Decisions;
@@ -109,6 +110,7 @@ public sealed partial class NodeCore
         if (RoutineProposals.OverRestart(view) is { } over) outbox.Post(over);
         if (RoutineProposals.Proxy(view) is { } proxy) outbox.Post(proxy);
         if (RoutineProposals.Fenced(view) is { } fenced) outbox.Post(fenced);
+        if (BacklogRules.Update(view) is { } archive && !view.Observed.Raft.UnderWay.Any(static command => command is SetArchiveState)) outbox.Post(archive);
         foreach (ReportResumed resumed in ClientRules.News(view)) outbox.Post(resumed);
         if (RoutineProposals.Claim(view, outbox.State.Routine) is { } claim && outbox.Post(claim))
             Remember(outbox, outbox.State.Routine with { ClaimedAtMs = now });

@@ -8,6 +8,7 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -164,6 +165,9 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
     private NodeOutput Begin(NodeAction action, string? unprotected)
     {
         if (action.MayMakeWritable && unprotected is not null) return new() { Effects = [new TurnAgain()] };
+        if (latest is not null) action = action with { Limits = LimitRules.Of(latest, action) };
+        if (action is RestartAction { WithoutArchive: true } && latest is { State.Leadership: not Led })
+            state = state with { Actions = state.Actions with { SkipsArchiveAt = latest.Observed.Raft.Timers.VacancyAtMs } };
         var launch = new LaunchAction(action, CallbackWatch.IsReload(action, state.Replication.Upstream?.Name),
             action is PromoteAction && latest is not null ? FeedSlots.Doubtful(latest) : SlotNames.None);
         state = state.Before(action);

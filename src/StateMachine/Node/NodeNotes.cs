@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
@@ -19,6 +20,7 @@ internal static class NodeNotes
         [
             StallRules.Note(view) is { } stall ? new(ProblemCodes.Stalled, stall) : null,
             view.Server is ServerRefusing refusing ? new(ProblemCodes.RefusesAgent, refusing.Reason) : null,
+            RestoreCommandRules.Problem(view),
             decision.IsTrouble ? new(decision.Rule.Id, decision.Reason) : null,
             NodeFailures.Failure(view),
             LongStart(view),

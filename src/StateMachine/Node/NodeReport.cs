@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
@@ -33,9 +34,10 @@ internal static class NodeReport
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
             [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
-                UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world)]);
-        return world.Report with
+                UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world)]);
+        return PlannedStops.Announce(world.Report, world, known) with
         {
+            UsesArchive = RestoreCommandRules.UsesArchive(world),
             Host = place.Host,
             Port = place.Port,
             Incarnation = data?.Incarnation ?? default,

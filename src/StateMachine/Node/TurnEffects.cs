@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
@@ -8,6 +9,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Primary;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -63,6 +65,9 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         // Consumers wait for a standby before a proposal adds it to the synchronous set, from which it can be elected.
         if (View.Server is PrimaryServer or StandbyServer && FeedSlots.AreGuarded(View.Observed))
             effects.Add(new AwaitFeedStandbys(View.Memory.Slots.FeedStandbys));
+        // An action that begins in this turn uses the order, and must not find a restore_command that is no longer wanted.
+        effects.Add(new KeepBacklog(BacklogRules.OrderOf(View)));
+        if (RecoveryDecisions.DueSuspension(View) is { } isSuspended) effects.Add(new SuspendRestore(isSuspended));
         // The addresses go before the lease is released.
         effects.Add(new KeepAddresses(Addresses));
     }
@@ -74,6 +79,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
         if (View is { Memory.Slots.Copies.Unproven: { IsEmpty: false } unproven, State.Lease: { } lease } && lease.Holder != View.Self)
             effects.Add(new AskForHorizons(lease.Epoch, FeedCascades.Relays(View.Observed, View.Server).Add(lease.Holder), unproven));
         effects.Add(new ProbeLeader(StallRules.TargetOf(View.Observed)));
+        if (View.StateIsCurrent && RestoreCommandRules.ProbeDue(View) is { } file) effects.Add(new ProbeArchive(file, RestoreCommandRules.ProbeLimitMs));
         if (NeedsLook()) effects.Add(new LookAgain());
     }
 

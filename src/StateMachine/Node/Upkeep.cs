@@ -65,3 +65,16 @@ public sealed record ProbeLeader(ProbeTarget? Target) : Upkeep;
 
 /// <summary>Observe PostgreSQL again immediately.</summary>
 public sealed record LookAgain : Upkeep;
+
+/// <summary>Maintain and archive the WAL backlog.</summary>
+/// <param name="Order">What to do; null while the data directory must be left alone.</param>
+public sealed record KeepBacklog(ArchiveOrder? Order) : Upkeep;
+
+/// <summary>Ask the archive for a file, through <c>restore_command</c>.</summary>
+/// <param name="File">The file.</param>
+/// <param name="LimitMs">When the call is killed. The probe then has no answer.</param>
+public sealed record ProbeArchive(SegmentRange File, long LimitMs) : Upkeep;
+
+/// <summary>Suspend or resume the running server's <c>restore_command</c>, by a reload.</summary>
+/// <param name="IsSuspended">Whether to suspend it.</param>
+public sealed record SuspendRestore(bool IsSuspended) : Upkeep;

@@ -7,7 +7,7 @@ public sealed record ActionObservation
 {
     /// <summary>The running long action, or null.</summary>
     public ActionKind? Running { get; init; }
-    /// <summary>Whether the running stop or restart turns clients away already; until then PostgreSQL serves them as before.</summary>
+    /// <summary>Whether the running stop or restart turns clients away already; for a promotion, whether PostgreSQL has the order.</summary>
     public bool Interrupts { get; init; }
     /// <summary>Whether the initialization under way has come to the first start of PostgreSQL, on a socket of its own.</summary>
     public bool StartsNewCluster { get; init; }
@@ -17,4 +17,6 @@ public sealed record ActionObservation
     /// Whether what is known of the instance is older than what was done to it last: a fence is under way, or no look began since an action or a fence ended.
     /// </summary>
     public bool IsOutdated { get; init; }
+    /// <summary>The latest preparation of a planned stop, or null.</summary>
+    public StopPreparation? Preparation { get; init; }
 }

@@ -55,6 +55,8 @@ public sealed record NodeObservation : NodeInput
     public RemoteObservation Remote { get; init; } = new();
     /// <inheritdoc cref="UpgradeObservation"/>
     public UpgradeObservation Upgrade { get; init; } = UpgradeObservation.None;
+    /// <inheritdoc cref="ArchiveObservation"/>
+    public ArchiveObservation Archive { get; init; } = ArchiveObservation.None;
 
     /// <summary>Whether nothing may be begun by what <see cref="Server"/> and <see cref="Data"/> say.</summary>
     public bool IsBusy => Action.Running is not null || Action.IsOutdated;

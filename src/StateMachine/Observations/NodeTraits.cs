@@ -18,6 +18,8 @@ public sealed record NodeTraits
     public bool HasCustomBootstrap { get; init; }
     /// <summary>Whether replicas have a <c>restore_command</c>.</summary>
     public bool RestoresFromArchive { get; init; }
+    /// <summary><c>pg_ctl_timeout</c>, in milliseconds.</summary>
+    public long PgCtlTimeoutMs { get; init; } = 60_000;
     /// <summary>Whether a method of <c>create_replica_methods</c> works without a leader (<c>no_leader</c>).</summary>
     public bool RestoresWithoutLeader { get; init; }
     /// <summary>Whether the first of them works on the data that are there (<c>keep_data</c>).</summary>

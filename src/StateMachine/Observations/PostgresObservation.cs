@@ -14,6 +14,18 @@ public sealed record PostgresObservation
     public bool ListensAsBefore { get; init; }
     /// <summary>WAL files of the running primary that wait for archive_command.</summary>
     public int ArchiveWaiting { get; init; }
+    /// <summary>Whether the running primary has <c>archive_mode = on</c>. With <c>always</c>, the standbys archive too.</summary>
+    public bool ArchivesAlone { get; init; }
+    /// <summary>Whether the primary's archiver fails or hangs.</summary>
+    public bool ArchivingFails { get; init; }
+    /// <summary>The size of a WAL segment; 0 without a data directory.</summary>
+    public int SegmentBytes { get; init; }
+    /// <summary>The major version of the data directory; 0 without one.</summary>
+    public int MajorVersion { get; init; }
+    /// <summary>The latest probe for the history file of the next timeline, or null.</summary>
+    public ArchiveProbe? TimelineProbe { get; init; }
+    /// <summary>The latest probe for the next WAL segment, or null.</summary>
+    public ArchiveProbe? SegmentProbe { get; init; }
     /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
     public SenderAddress? Sender { get; init; }
     /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -8,25 +7,25 @@ namespace Patroni.Raft.StateMachine.Observations;
 /// <summary>What the processes and files of a standby show about its recovery. None of it needs an SQL connection.</summary>
 public sealed record RecoveryView
 {
-    private const long ShortestRestoreLimitMs = 5_000;
-    private const int MostDoublings = 7;
-
     /// <summary>Nothing is known.</summary>
     public static RecoveryView None { get; } = new();
 
     /// <summary>Whether the startup process has found nothing to replay for a moment. Only the timing of decisions depends on this estimate.</summary>
     public bool IsIdle { get; init; }
 
-    /// <summary>The end of the local WAL of a standby that has no upstream and is not open for SQL; null when it is not known.</summary>
+    /// <summary>The end of the local WAL of a standby that has no upstream and does not tell it through SQL; null when it is not known.</summary>
     public LocalWalEnd? End { get; init; }
 
     /// <summary>For how long the running <c>restore_command</c> has delivered nothing, in milliseconds; 0 when none runs.</summary>
     public long RestoreSilentMs { get; init; }
 
+    /// <summary>For how long one call of <c>restore_command</c> has followed the other, in milliseconds; 0 when none runs.</summary>
+    public long RestoreBusyMs { get; init; }
+
     /// <summary>Since when PostgreSQL runs without its <c>restore_command</c>, in CLOCK_BOOTTIME milliseconds; null while it has the command.</summary>
     public long? WithoutArchiveSinceMs { get; init; }
 
-    /// <summary>How often PostgreSQL was started without its <c>restore_command</c> since it last streamed or ran as a primary.</summary>
+    /// <summary>How often PostgreSQL was restarted without its <c>restore_command</c> since it last streamed or ran as a primary.</summary>
     public int StartsWithoutArchive { get; init; }
 
     /// <summary>The only timeline that PostgreSQL follows until its next start; unknown (0) when it follows the latest.</summary>
@@ -34,13 +33,6 @@ public sealed record RecoveryView
 
     /// <summary>Whether <c>pg_wal</c> has the history file of a later timeline than the data's, and no WAL of any later timeline.</summary>
     public bool HasStrayHistory { get; init; }
-
-    /// <summary>
-    /// Whether <c>restore_command</c> counts as hung. The limit doubles with each start without the command that did not help, so that a standby which depends
-    /// on a slow archive still makes progress.
-    /// </summary>
-    public bool RestoreHangs(DynamicConfiguration settings) =>
-        RestoreSilentMs >= Math.Max(ShortestRestoreLimitMs, settings.TtlMs / 2) << Math.Min(StartsWithoutArchive, MostDoublings);
 }
 
 /// <summary>The end of the last WAL record with a valid checksum in <c>pg_wal</c>. A promotion replays all WAL up to it, or fails.</summary>

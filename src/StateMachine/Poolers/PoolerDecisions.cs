@@ -32,7 +32,7 @@ internal static class PoolerDecisions
         PoolerWork work = view.Observed.Poolers;
         if (work.PreparedFor != requestIndex)
             return Decision.Do(NodeRule.SwitchoverPrepare,
-                $"{purpose}: running a checkpoint and checking the poolers; clients are still served",
+                $"{purpose}: checking the poolers; clients are still served",
                 new PreparePoolers(requestIndex));
         string problem = work.Problem.Length > 0 ? work.Problem
             : work.Ready.Length > ClientLifecycle.Capacity ? $"{work.Ready.Length} poolers are configured, but a switchover supports at most {ClientLifecycle.Capacity}"

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
@@ -40,9 +41,9 @@ internal static class DemotionDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop))
             return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
-        return view.Observed.Postgres.ArchiveWaiting > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
+        return BacklogRules.Waiting(view) > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
             ? Decision.Wait(NodeRule.DemotionArchive,
-                $"the demotion is waiting for archive_command to archive {view.Observed.Postgres.ArchiveWaiting} WAL files; until then the primary "
+                $"the demotion is waiting for archive_command to archive {BacklogRules.Waiting(view)} WAL files; until then the primary "
                     + "still accepts writes")
             : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
                 new RunAction(new StopAction(true) { IsDemotion = true }));

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
@@ -25,7 +26,7 @@ internal static class PromotionDecisions
     internal static Decision WhenElected(NodeView view, LeaderLease lease)
     {
         bool created = view.State.Lineage.IsEmpty && view.Data is PresentData { IsStandby: false };
-        if (RecoveryDecisions.BypassArchive(view, null) is { } bypass) return bypass;
+        if ((RecoveryDecisions.ResumeArchive(view, null) ?? RecoveryDecisions.BypassArchive(view, null)) is { } archive) return archive;
         switch (view.Server)
         {
             case ServerStopped
@@ -61,7 +62,7 @@ internal static class PromotionDecisions
                     new RunAction(new RestartAction(null, null)));
             case ServerStarting when !IsPromotedHere(view) && RecoveryDecisions.EndWithoutSql(view) is { } end:
                 return PromoteWithoutSql(view, lease, end);
-            case ServerStarting starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
+            case ServerStarting { Recovery.RestoreBusyMs: 0 } starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
                 return LeaderDecisions.GiveUpStart(view, LeaderDecisions.NotStarted(view));
             // A promotion that cannot be reported makes nobody a primary.
             case ServerRefusing refusing when !view.State.Settings.Pause && view.NowMs - refusing.SinceMs > view.State.Settings.TtlMs:
@@ -75,6 +76,26 @@ internal static class PromotionDecisions
             default:
                 return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
+    }
+
+    /// <summary>The decision while a promotion waits for <c>restore_command</c>; null if the promotion continues.</summary>
+    internal static Decision? WhileRestoring(NodeView view)
+    {
+        // Until the order has been given, the action runs pre_promote, which must not be interrupted.
+        if (!view.Observed.Action.Interrupts) return null;
+        if (RestoreCommandRules.Bypasses(view))
+            return Decision.Do(NodeRule.RecoveryBypassArchive, "restore_command delays the promotion, which is repeated without it", new CancelAction());
+        // Another member may have the WAL, or reach the archive. The limit doubles, in case the archive is only slow.
+        int failures = Math.Min(RetryRules.AttemptsOf(view, ActionKind.Promote)?.Count ?? 0, 10);
+        bool isStuck = view.Server.Recovery.RestoreSilentMs >= (2 * RestoreCommandRules.SilentMs) << failures;
+        const string Reason = "the promotion failed, because restore_command delivers nothing";
+        return isStuck && view.State.Members.Values.Any(CanTakeOver)
+            ? Decision.Do(NodeRule.LeaderPromotionFailed, $"{Reason}; killing PostgreSQL so that another member can take over", new Fence { GivesUpStart = Reason })
+            : null;
+
+        bool CanTakeOver(Member member) => member.Name != view.Self && member.Report.ReachedLsn >= view.Report.ReachedLsn
+            && member.Report.Problems.Items.All(static problem => problem.Code != ProblemCodes.RestoreHangs)
+            && SwitchoverRules.WhyUnfit(view.State, member, default, primaryRuns: false) is null;
     }
 
     /// <summary>Whether the vacancy began more than a ttl ago, and its winner could not set the synchronous standby names.</summary>

@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -35,7 +36,7 @@ internal static class SwitchoverDecisions
 
     // The segment that is just complete always waits for a moment.
     private static string ArchiveBacklog(NodeView view) => view.Observed.Postgres.ArchiveWaiting > 1
-        ? $"; {view.Observed.Postgres.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives any remaining files before it rejoins as a replica"
+        ? $"; {view.Observed.Postgres.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives them in the background"
         : "";
 
     internal static Decision? SwitchAway(NodeView view, Led led)
@@ -44,13 +45,16 @@ internal static class SwitchoverDecisions
         if (request.ScheduledAtUnixMs is { } at)
         {
             if (view.State.Settings.Pause) return null;
-            if (Schedules.IsStale(at, view.UnixNowMs, view.State.Settings))
+            if (Schedules.IsStale(at, PlannedStops.ScheduleUnixMs(view), view.State.Settings))
                 return Decision.Do(NodeRule.SwitchoverStale, $"cancelling the scheduled switchover, because it could not run at {request.ScheduledAtText}",
                     new Propose(new ClearHandover(request.RequestIndex, $"the switchover could not run at its scheduled time {request.ScheduledAtText}")));
         }
         if (request.Leader is { } named && named != view.Self)
             return Decision.Do(NodeRule.SwitchoverOtherLeader, $"cancelling the switchover: the request names {named} as the leader, but this member is the leader",
                 new Propose(new ClearHandover(request.RequestIndex, $"leader name does not match: the leader is {view.Self}, not {named}")));
+        if (request.Candidate == view.Self)
+            return Decision.Do(NodeRule.SwitchoverOtherLeader, "the candidate of the request is the primary now",
+                new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} was promoted")));
         if (CancelAgain(view, request) is { } cancelled) return cancelled;
         if ((StallDecisions.FenceForFailover(view, led, request) ?? ArchiveFailoverDecisions.WhenRunning(view, led, request)) is { } failover) return failover;
         SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);

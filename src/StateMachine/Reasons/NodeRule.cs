@@ -220,6 +220,13 @@ public sealed class NodeRule
     internal static readonly NodeRule SwitchoverNoCandidate = new("switchover.no-candidate", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverOtherLeader = new("switchover.other-leader", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverPausePoolers = new("switchover.pause-poolers", RuleKind.Routine);
+    internal static readonly NodeRule StopAwaitStandbys = new("stop.await-standbys", RuleKind.Routine);
+    internal static readonly NodeRule StopPrepare = new("stop.prepare", RuleKind.Routine);
+    internal static readonly NodeRule StopPreparing = new("stop.preparing", RuleKind.Rest);
+    internal static readonly NodeRule ShutdownArchive = new("shutdown.archive", RuleKind.Routine);
+    internal static readonly NodeRule RecoveryResumeArchive = new("recovery.resume-archive", RuleKind.Dependent);
+    internal static readonly NodeRule ActionBacklog = new("action.backlog", RuleKind.Routine);
+    internal static readonly NodeRule UpgradeArchive = new("upgrade.archive", RuleKind.Trouble);
     internal static readonly NodeRule SwitchoverPrepare = new("switchover.prepare", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverStale = new("switchover.stale", RuleKind.Routine);
     internal static readonly NodeRule SwitchoverStayDown = new("switchover.stay-down", RuleKind.Routine);

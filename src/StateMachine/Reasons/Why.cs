@@ -294,6 +294,12 @@ internal static class Why
     public static readonly With<NodeName, long> NoTask = new("operation.no-task", "The task {1} of {0} is over, or its state is already recorded.");
     public static readonly With<long> NoOpenUpgrade = new("upgrade.not-open", "The upgrade of operation {0} is not in a state that allows this step.");
 
+    // WAL archive
+    public static readonly With<int, int> ArchiveLater = new("archive.later",
+        "Tracking the WAL archive needs feature level {1}, and the cluster has level {0}. Upgrade every agent first.");
+    public static readonly With<long, long> OtherArchiveVersion = new("archive.other-version",
+        "The record of unarchived WAL is at version {0}, not {1}. Try again.");
+
     // Join tokens
     public static readonly With<int, int> TokensLater = new("token.later",
         "Join tokens need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");

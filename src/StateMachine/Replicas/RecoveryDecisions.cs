@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
@@ -13,11 +14,6 @@ namespace Patroni.Raft.StateMachine.Replicas;
 /// <summary>Handles a standby whose recovery cannot continue, or that does not accept SQL connections yet.</summary>
 public static class RecoveryDecisions
 {
-    /// <summary>A standby that has not streamed for this long without its <c>restore_command</c> gets the command back.</summary>
-    private const long WithoutArchiveMs = 60_000;
-
-    private const string RestoreHangsReason = "restore_command hangs, so recovery cannot continue; check the WAL archive";
-
     internal static string WhyReplayWaits(StandbyServer standby) => $"WAL replay is paused because settings are lower than on the primary ({standby.LowLimits})";
 
     /// <summary>
@@ -27,27 +23,39 @@ public static class RecoveryDecisions
     public static bool AppliesLate(ClusterState state) =>
         state is { IsStandbyCluster: true, Settings.Remote.ApplyDelay: not null } && state.Peers.Values.Count(static peer => peer.Kind == PeerKind.Data) == 1;
 
-    internal static bool RestoreHangs(NodeView view) => view.Server.Recovery.RestoreHangs(view.State.Settings);
-
     /// <summary>
     /// The startup process handles neither a promotion nor streaming while it waits for the command, and it exits if the command is killed. Only a restart
     /// ends the wait. Files that were restored earlier are in <c>pg_wal</c>, so the restart loses no WAL.
     /// </summary>
     internal static Decision? BypassArchive(NodeView view, NodeName? upstream) =>
-        RestoreHangs(view) && view.Server.Recovery.WithoutArchiveSinceMs is null && !RetryRules.TooSoon(view, ActionKind.Restart)
-            ? Decision.Do(NodeRule.RecoveryBypassArchive, $"{RestoreHangsReason}; restarting PostgreSQL without restore_command",
-                new RunAction(new RestartAction(null, upstream) { WithoutArchive = true }))
+        RestoreCommandRules.Bypasses(view) && !RetryRules.TooSoon(view, ActionKind.Restart)
+            ? Decision.Do(NodeRule.RecoveryBypassArchive, "restore_command is slow or hangs, and this member does not need the WAL archive now; "
+                + "restarting PostgreSQL without restore_command", new RunAction(new RestartAction(null, upstream) { WithoutArchive = true }))
+            : null;
+
+    /// <summary>Gives a standby its <c>restore_command</c> back before anything else is done. PostgreSQL 13 needs a restart for that.</summary>
+    internal static Decision? ResumeArchive(NodeView view, NodeName? upstream)
+    {
+        if (view.Server is not (StandbyServer or ServerStarting) || view.Server.Recovery.WithoutArchiveSinceMs is null || RestoreCommandRules.Suspends(view))
+            return null;
+        return RestoreCommandRules.CanReload(view.Observed) || RetryRules.TooSoon(view, ActionKind.Restart)
+            ? Decision.Wait(NodeRule.RecoveryResumeArchive, "enabling restore_command again")
+            : Decision.Do(NodeRule.FollowResumeArchive, "restarting PostgreSQL to enable restore_command again",
+                new RunAction(new RestartAction(null, upstream)));
+    }
+
+    /// <summary>Whether to suspend or to resume <c>restore_command</c> by a reload; null if it stays as it is. A start decides by itself.</summary>
+    internal static bool? DueSuspension(NodeView view) =>
+        view.StateIsCurrent && view.Observed.Action is { Running: null, IsOutdated: false } && RestoreCommandRules.CanReload(view.Observed)
+        && view.Server is StandbyServer or PrimaryServer or ServerStarting { IsStopping: false }
+        && RestoreCommandRules.Suspends(view) is var wanted && wanted != view.Server.Recovery.WithoutArchiveSinceMs.HasValue
+            ? wanted
             : null;
 
     /// <summary>A follower whose <c>restore_command</c> hangs streams instead, if its upstream can supply the WAL.</summary>
-    internal static Decision? WhenRestoreHangs(NodeView view, NodeName? upstream)
-    {
-        if (!RestoreHangs(view)) return null;
-        bool canStream = upstream is not null && !view.State.Settings.Pause && view.Server is not StandbyServer { MissingSegment.Length: > 0 };
-        return (canStream ? BypassArchive(view, upstream) : null) ?? Decision.Wait(NodeRule.RecoveryRestoreHangs, RestoreHangsReason);
-    }
-
-    internal static bool IsLongWithoutArchive(NodeView view) => view.NowMs - view.Server.Recovery.WithoutArchiveSinceMs >= WithoutArchiveMs;
+    internal static Decision? WhenRestoreHangs(NodeView view, NodeName? upstream) =>
+        (view.State.Settings.Pause ? null : ResumeArchive(view, upstream)) ?? BypassArchive(view, upstream)
+        ?? (RestoreCommandRules.Problem(view) is { } problem ? Decision.Wait(NodeRule.RecoveryRestoreHangs, problem.Message) : null);
 
     /// <summary>
     /// The end of WAL of a standby that is not open for SQL. It counts only if this agent started or configured the standby without an upstream: then nothing

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Bootstrap;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
@@ -110,16 +111,11 @@ internal static class ReplicaDecisions
     private static Decision? WhenStuck(NodeView view, Led led, ServerStarting starting, PresentData data)
     {
         bool isLate = data.NeverConsistent || view.NowMs - starting.SinceMs >= LongStartMs;
-        if (!isLate && !starting.Recovery.IsIdle && !RecoveryDecisions.RestoreHangs(view)) return null;
+        if (!isLate && !starting.Recovery.IsIdle && starting.Recovery.RestoreSilentMs < RestoreCommandRules.OutageMs) return null;
         if (isLate && WalOrigin.WhyDiverged(view.State, data) is { } reason) return RepairDecisions.Diverged(view, led, $"{reason}, so recovery cannot reach a consistent state");
         bool stays = view.State.Settings.Pause || RetryRules.TooSoon(view, ActionKind.Stop);
         if (view.Observed.Directory.FollowMark?.IsFor(led.Promotion) == true)
-        {
-            return starting.Recovery.IsIdle && RecoveryDecisions.IsLongWithoutArchive(view) && !stays
-                ? Decision.Do(NodeRule.FollowResumeArchive, "recovery made no progress without the WAL archive; restarting PostgreSQL with restore_command enabled",
-                    new RunAction(new StopAction(false)))
-                : RecoveryDecisions.WhenRestoreHangs(view, ReplicaSources.Upstream(view, led.Lease.Holder));
-        }
+            return RecoveryDecisions.WhenRestoreHangs(view, ReplicaSources.Upstream(view, led.Lease.Holder));
         return stays
             ? null
             : Decision.Do(NodeRule.FollowStuck, $"recovery is waiting for WAL from a previous leader; restarting PostgreSQL to follow {led.Lease.Holder}",
@@ -225,9 +221,6 @@ internal static class ReplicaDecisions
         }
         if (WalOrigin.GrowsOld(view.State, view.Observed.Directory.FollowMark!) && !RetryRules.TooSoon(view, ActionKind.Follow))
             return Decision.Do(NodeRule.FollowMark, $"following {followed}; refreshing the marker file patroni.raft.following", Repoint());
-        bool needsArchive = standby.IsStreaming || upstream is null || standby.MissingSegment.Length > 0 || RecoveryDecisions.IsLongWithoutArchive(view);
-        if (standby.Recovery.WithoutArchiveSinceMs is not null && needsArchive && !RetryRules.TooSoon(view, ActionKind.Follow))
-            return Decision.Do(NodeRule.FollowResumeArchive, $"following {followed}; enabling restore_command again", Repoint());
         return RecoveryDecisions.WhenRestoreHangs(view, upstream) ?? Follows(view, led, standby, upstream);
 
         RunAction Repoint() => new(new FollowAction(upstream) { Mark = FollowMark.Of(latest, view.State) });

@@ -74,7 +74,8 @@ public static class SlotPlan
             bool isUsedHere = StreamsFrom(view, member, tags);
             // With a ttl of 0 nothing is kept for later: only who streams from here has a slot here. But by these slots a new primary holds up the consumers of
             // logical ones (FeedStandbys), and before its promotion is recorded it makes none.
-            if (isUsedHere || mayLead && (settings.MemberSlotsTtlMs > 0 || FeedSlots.AreGuarded(view.Observed)))
+            if (isUsedHere || mayLead && (settings.MemberSlotsTtlMs > 0 || FeedSlots.AreGuarded(view.Observed)
+                || ArchiveState.Of(view.State)?.Unarchived.Any(wal => wal.Owner == member.Name) == true))
                 wanted[name] = new(SlotOwner.Member, member.Name, isUsedHere,
                     Later(ReachedBy(view, member), PositionIn(view.Observed.Failsafe.ToldSlots, name)));
         }
@@ -146,6 +147,12 @@ public static class SlotPlan
 
     private static Lsn? Later(Lsn? one, Lsn? other) => one is { } a && other is { } b ? Lsn.Max(a, b) : one ?? other;
 
+    /// <summary>A standby's member slots also retain the unarchived WAL, which the standby must archive if the primary is lost.</summary>
+    private static Lsn? TargetOf(NodeView view, Wanted want) =>
+        want.Owner == SlotOwner.Member && view.Server is StandbyServer && ArchiveState.Of(view.State)?.RetainedUntil() is { } limit && limit < want.Reached
+            ? limit
+            : want.Reached;
+
     private static SlotDuty OfWanted(NodeView view, string name, Wanted want, ReplicationSlot? slot)
     {
         SlotDuty Do(SlotStep step, SlotRule rule) => new(name, want.Owner, step, rule);
@@ -159,7 +166,7 @@ public static class SlotPlan
         if (WhyHoldsVacuum(view, want, slot) is { } held) return Do(mayDrop ? SlotStep.Free : SlotStep.Keep, held);
         Lsn end = EndOf(view);
         // What its consumer has not fetched yet is kept where it will come for it.
-        if (!want.IsUsedHere && want.Reached is { } reached && reached > at && end > at)
+        if (!want.IsUsedHere && TargetOf(view, want) is { } reached && reached > at && end > at)
             return Do(SlotStep.Advance, SlotRule.Position) with { Position = reached < end ? reached : end };
         // Made while its consumer was behind: the WAL before it was never here, and nothing can bring it. A new primary has told of nobody yet; the last one
         // has.

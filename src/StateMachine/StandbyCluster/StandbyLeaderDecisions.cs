@@ -95,6 +95,7 @@ internal static class StandbyLeaderDecisions
                 : Decision.Do(NodeRule.StandbyReport, $"this member is the standby leader on timeline {standby.Timeline}",
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
+        if (RecoveryDecisions.ResumeArchive(view, standby.Upstream) is { } resume) return resume;
         if (RemoteTimelineDecisions.LeaveTwin(view, standby) is { } left) return SwitchoverDecisions.SwitchAway(view, led) ?? left;
         bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
         NodeName remote = StandbyClusterDecisions.RemoteOf(view);

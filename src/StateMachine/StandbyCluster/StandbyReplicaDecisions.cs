@@ -71,7 +71,8 @@ internal static class StandbyReplicaDecisions
         if ((RecoveryDecisions.RestartForRemoteTimelines(view) ?? ReplicaDecisions.RaiseLimits(view, standby)) is { } restart) return restart;
         NodeName? upstream = ReplicaSources.Upstream(view, led.Lease.Holder);
         bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
-        if (standby.Upstream == upstream && marked) return ReplicaDecisions.Follows(view, led, standby, upstream);
+        if (standby.Upstream == upstream && marked)
+            return RecoveryDecisions.ResumeArchive(view, upstream) ?? ReplicaDecisions.Follows(view, led, standby, upstream);
         return RetryRules.TooSoon(view, ActionKind.Follow)
             ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow {upstream?.Value ?? "the archive"}: {RetryRules.AttemptsOf(view, ActionKind.Follow)!.Reason}")
             : Decision.Do(standby.Upstream == upstream ? NodeRule.FollowMark : NodeRule.FollowRepoint,

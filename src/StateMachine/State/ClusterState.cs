@@ -89,6 +89,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ImmutableArray<IssuedToken>? JoinTokens { get; init; }
 
+    /// <summary>The unarchived WAL; null unless <c>archive_mode</c> is <c>on</c>, and below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ArchiveState? Archive { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>

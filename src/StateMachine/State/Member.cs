@@ -154,6 +154,14 @@ public sealed record MemberReport
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool CannotReachRemote { get; init; }
+    /// <summary>Whether the primary prepares or performs a planned stop. Never set below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool PreparesStop { get; init; }
+    /// <summary>
+    /// Whether the standby has yet to suspend its <c>restore_command</c> for a planned stop of the primary. Never set below feature level 8.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool UsesArchive { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

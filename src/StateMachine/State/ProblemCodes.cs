@@ -9,6 +9,10 @@ public static class ProblemCodes
 {
     /// <summary>The addresses of the <c>vip</c> section cannot be set or removed.</summary>
     public const string Address = "vip.failed";
+    /// <summary>The member archives WAL of a former primary in the background.</summary>
+    public const string ArchiveBacklog = "archive.backlog";
+    /// <summary>WAL that a point-in-time recovery needs could not be archived.</summary>
+    public const string ArchiveGap = "archive.gap";
     /// <summary><c>archive_command</c> fails or hangs.</summary>
     public const string Archiving = "archive.failing";
     /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
@@ -76,4 +80,7 @@ public static class ProblemCodes
 
     /// <summary>The upstream has removed WAL that the replica needs, whether or not the replica accepts connections yet.</summary>
     public static string WalRemoved => NodeRule.FollowWalRemoved.Id;
+
+    /// <summary>A <c>restore_command</c> has delivered nothing for a long time, and the member must wait for it.</summary>
+    public static string RestoreHangs => NodeRule.RecoveryRestoreHangs.Id;
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Lease;
@@ -53,6 +54,10 @@ internal static class UpgradeDecisions
             if (view.Server is ServerStopped)
                 return task.Kind == TaskKind.StepDown
                     ? LeaseDecisions.Release(view, lease, VacancyReason.Shutdown, "an operator rolls the major upgrade back") : Stopped(operation);
+            // The new version cannot archive this WAL, and clients would wait for it during the shutdown.
+            if (task.Kind == TaskKind.StopPrimary && view.State.HeldClients is null && !view.Observed.Postgres.ArchivingFails
+                && (view.Observed.Postgres.ArchiveWaiting > 1 || BacklogRules.Waiting(view) > view.Observed.Postgres.ArchiveWaiting))
+                return Decision.Wait(NodeRule.UpgradeArchive, $"the upgrade waits until {BacklogRules.Waiting(view)} WAL files are archived; clients are still served");
             bool holdsClients = view.Server is PrimaryServer && view.State.Leadership is Led && !view.Traits.Poolers.IsEmpty;
             return (holdsClients ? PoolerDecisions.HoldClients(view, operation.Id, purpose, static problem => new FailTask(problem)) : null)
                 ?? Decision.Do(NodeRule.UpgradeStop, purpose, new RunAction(new StopAction(true) { IsPrepared = holdsClients, IsForUpgrade = true }));

@@ -23,4 +23,6 @@ internal enum CommandTag : byte
     StartOperation, AdvanceOperation, EndOperation, ReportTask,
     CommitUpgrade, RollBackUpgrade, FinishUpgrade,
     IssueJoinToken, UseJoinToken,
+    // Kinds of feature level 8.
+    SetArchiveState = 160,
 }

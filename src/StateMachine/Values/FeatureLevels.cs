@@ -4,7 +4,7 @@ namespace Patroni.Raft.StateMachine.Values;
 public static class FeatureLevels
 {
     /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 7;
+    public const int SupportedFeatureLevel = 8;
 
     /// <summary>The feature level from which the log knows <see cref="Commands.ReportFenced"/>.</summary>
     public const int FencesReportedLevel = 2;
@@ -73,4 +73,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which the log knows <see cref="Commands.IssueJoinToken"/>.</summary>
     public const int JoinTokensLevel = 7;
+
+    /// <summary>The feature level from which the log keeps the unarchived WAL, and members announce a planned stop.</summary>
+    public const int ArchiveLevel = 8;
 }

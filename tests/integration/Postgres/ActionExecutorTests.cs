@@ -95,36 +95,6 @@ public sealed class ActionExecutorTests
         await standby.UntilAsync(s => s.Receiver is { IsStreaming: true });
     }
 
-    /// <summary>pg_rewind removes what waits for archive_command, and whoever leads now takes for archived what it received.</summary>
-    [Fact]
-    public async Task What_a_crashed_primary_had_not_archived_is_archived_before_it_is_rewound()
-    {
-        string archive = Directory.CreateTempSubdirectory("pga-").FullName, gate = Path.Combine(archive, "closed");
-        await using TestInstance former = await TestInstance.PrimaryAsync("b", settings => settings with
-        {
-            Parameters = settings.Parameters.SetItem("archive_mode", "on").SetItem("archive_command", $"test ! -e {gate} && cp %p {archive}/%f"),
-        });
-        ulong system = (await former.StatusAsync()).SystemIdentifier;
-        await File.WriteAllTextAsync(gate, "");
-        await former.SqlAsync("CREATE TABLE t ()");
-        string waiting = (string)(await former.SqlAsync("SELECT pg_walfile_name(pg_switch_wal())"))!;
-        await former.StopAsync(StopMode.Immediate);
-        Assert.False(File.Exists(Path.Combine(archive, waiting)));
-        File.Delete(gate);
-
-        await using LocalInstance local = Local(former);
-        Promotion promotion = new(Leader, new(1, 9), new(2), new(1), default, 9);
-        ClusterState state = StateWith(former, system) with
-        {
-            Lineage = [promotion],
-            Leadership = new Led(new(Leader, promotion.Epoch, 10_000, 9, default, true, false, default, [], []), promotion, true),
-        };
-        // The leader does not answer, and nothing is rewound.
-        Assert.NotNull(await RunAsync(local, new RewindAction(Leader, Permits.Rewind), state));
-        Assert.True(File.Exists(Path.Combine(archive, waiting)), $"{waiting} is not archived");
-        Directory.Delete(archive, recursive: true);
-    }
-
     private static LocalInstance Local(TestInstance instance) =>
         new(instance.Settings, new GuardKeeper(instance.Settings.DataDir, new("/bin/false", []), NullLogger<GuardKeeper>.Instance), NullLoggerFactory.Instance);
 

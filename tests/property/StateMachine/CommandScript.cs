@@ -156,7 +156,11 @@ public sealed class ScriptPlayer
         ? new HoldClients(Holder, State.Handover!.RequestIndex, Rarely ? [] : ["p", "q"], [])
         : (State.Operation is not null || State.Upgrade is { IsFinished: false }) && Pick(10) == 0 ? OfUpgrade()
         : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation()
+        : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
         : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken() : OfLeadership();
+
+    private SetArchiveState OfArchive() => new(AnyVersion(State.Archive?.Version ?? 0), Rarely ? null : new(77, 1 << 24, new(2),
+        [new(new(new(1), 3, 4 + Pick(3)), null, true), new(new(new(2), 9, SegmentRange.OpenEnd), AnyNode, false)], [new(new(1), 1, 3)], 0));
 
     private Command OfToken() => State.JoinTokens is null || Pick(3) == 0
         ? new IssueJoinToken($"{Pick(2)}", 60, (int)Pick(3))

@@ -230,6 +230,19 @@ public sealed class HandoverEndpointTests
     }
 
     [Fact]
+    public async Task An_immediate_switchover_can_be_cancelled_only_while_it_is_prepared()
+    {
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        var cluster = api.Node.Cluster;
+        Member leader = cluster.State.Members[new("node0")];
+        api.Node.Do(new RequestHandover(HandoverKind.Switchover, leader.Name, Node1, null, null));
+        Assert.Equal((404, "no switchover is scheduled"), await api.SendAsync("DELETE", "/switchover"));
+        api.Node.Do(new TouchMember(leader.Name, leader.Report with { ActionProgress = "preparing to stop" }));
+        Assert.Equal((200, "switchover cancelled"), await api.SendAsync("DELETE", "/switchover"));
+        Assert.Null(cluster.State.Handover);
+    }
+
+    [Fact]
     public async Task A_switchover_is_scheduled_shown_deleted_and_then_there_is_none()
     {
         await using ApiFixture api = await ApiFixture.StartAsync();

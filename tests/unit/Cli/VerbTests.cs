@@ -91,7 +91,7 @@ public sealed class VerbTests : IAsyncLifetime
         Assert.Equal(
             """
             ok    node1 can take over from node0 (replication lag: 40 kB)
-            note  7 WAL files are waiting for archive_command on node0. node0 will archive the remaining files before it follows the new primary
+            note  7 WAL files are waiting for archive_command on node0. node0 will archive the remaining files in the background
             note  a transaction has been open for 75 s and would be rolled back (process 9, user app, database app)
             note  1 prepared transaction is waiting for COMMIT PREPARED (oldest: 3600 s). Prepared transactions keep their locks on the new primary
             note  only 1 of 2 required synchronous standbys have been available since 2026-12-01 12:00:00 UTC

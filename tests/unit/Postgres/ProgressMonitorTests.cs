@@ -93,16 +93,4 @@ public sealed class ProgressMonitorTests : IDisposable
         Assert.True(After("101/900 kB (11%), 1/11 tablespaces"));
         Assert.Null(After("890/900 kB (98%), 11/11 tablespaces"));
     }
-
-    [Theory]
-    [InlineData("""{"ttl":30}""", 30_000L, 120_000L, 30_000L)]
-    [InlineData("""{"ttl":30,"primary_stall_timeout":10}""", 10_000L, 40_000L, 20_000L)]
-    [InlineData("""{"primary_stall_timeout":0}""", null, null, null)]
-    public void Hooks_and_stops_follow_primary_stall_timeout(string json, long? hook, long? afterTwoKills, long? stop)
-    {
-        var settings = DynamicConfiguration.ReadAccepted(json);
-        Assert.Equal((hook, afterTwoKills, stop),
-            (StandstillRules.HookLimitMs(settings, 0), StandstillRules.HookLimitMs(settings, 2), StandstillRules.StopLimitMs(settings, false)));
-        Assert.Equal(settings.TtlMs / 2 + 5_000, StandstillRules.StopLimitMs(settings, isFailover: true));
-    }
 }

@@ -144,6 +144,8 @@ public sealed class CommandTableTests
             RequestConflict,   RequestConflict,   RequestConflict),
         [typeof(IssueJoinToken)] = new(_ => new IssueJoinToken("hash", 60, 1),                                     FeatureLevel,      FeatureLevel,
             FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(SetArchiveState)] = new(_ => new SetArchiveState(0, null),                                         FeatureLevel,      FeatureLevel,
+            FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(UseJoinToken)] = new(_ => new UseJoinToken("hash", "claim", B),                                    Invalid,           Invalid,
             Invalid,           Invalid,           Invalid),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,
@@ -195,6 +197,7 @@ public sealed class CommandTableTests
         (c => new StartOperation("kind", "{}", Step, Running(c) - 1, null), StaleVersion, Held),
         (c => new AdvanceOperation(Running(c) - 1, Step, null), StaleVersion, Held),
         (c => new EndOperation(Running(c) - 1, OperationStatus.Failed, "", null), StaleVersion, Held),
+        (c => new SetArchiveState(c.Upgraded().State.AppliedIndex, null), StaleVersion, Held),
         (c => Upgrade(Before(c)), StaleEpoch, [ClusterPhase.Led]),
         (c => new RaiseGeneration(c.State.Generation, ""), StaleVersion, Enum.GetValues<ClusterPhase>()),
     ];

@@ -29,6 +29,8 @@ internal static class NodeViews
             Raft = new() { Own = new(self, "", "", PeerKind.Data), Timers = ExpiryTimers.Empty, UnderWay = ImmutableHashSet<Command>.Empty },
             Postgres = new() { LookedMs = nowMs },
             Fencing = new() { IsArmed = false },
+            // Most tests are about what follows the preparation of a stop.
+            Action = new() { Preparation = new(long.MaxValue / 2) { EndedMs = long.MaxValue / 2 } },
         },
         Memory = NodeMemory.Empty,
         Server = server,

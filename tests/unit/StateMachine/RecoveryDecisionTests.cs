@@ -36,15 +36,6 @@ public sealed class RecoveryDecisionTests
     }
 
     [Fact]
-    public void Limit_for_restore_command_doubles_after_a_bypass_that_did_not_help()
-    {
-        TestCluster cluster = TestCluster.Vacated("a", "b");
-        RecoveryView silent = new() { RestoreSilentMs = cluster.State.Settings.TtlMs / 2 };
-        Assert.True(Assert.IsType<RestartAction>(ActionOf(View(cluster, B, new ServerStarting(NowMs) { Recovery = silent }))).WithoutArchive);
-        Assert.Empty(NodeDecisions.Decide(View(cluster, B, new ServerStarting(NowMs) { Recovery = silent with { StartsWithoutArchive = 1 } })).Effects);
-    }
-
-    [Fact]
     public void Standby_leader_without_sql_is_restarted_to_follow_the_remote_primary()
     {
         NodeView view = TestCluster.Holding(View(StandbyCluster(), A, Idle)).WithMayBeWritable(false);

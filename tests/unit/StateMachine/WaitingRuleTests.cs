@@ -35,6 +35,7 @@ public sealed partial class WaitingRuleTests
         "quorum.lost", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",
         "rejoin.wait-checkpoint", "resume.holder-unreachable", "reverted.leave-set", "standby.cut-off", "standby.diverged",
         "standby.other-system", "standby.slot", "standby.unrecorded", "standby.wal-removed", "upgrade.reserve", "upgrade.switch-failed",
+        "upgrade.archive",
     ];
 
     /// <summary>The limit or the report lies outside of this node's decisions.</summary>
@@ -50,6 +51,10 @@ public sealed partial class WaitingRuleTests
         "election.declined",
         // The operation's step has a deadline, and the job that is being cancelled has a limit.
         "upgrade.hold", "upgrade.switch",
+        // PlannedStopTests and BacklogRulesTests check these limits.
+        "stop.preparing", "stop.await-standbys", "shutdown.archive",
+        // A reload that fails is a configuration problem.
+        "recovery.resume-archive",
     ];
 
     public static TheoryData<string> Bounded => [.. WaitingCases.Bounded.Keys];

@@ -1,0 +1,81 @@
+using System.Diagnostics;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
+
+namespace Patroni.Raft.Agent.Instance;
+
+/// <summary>Carries out <see cref="PrepareStop"/> beside the HA loop.</summary>
+/// <param name="instance">The instance.</param>
+/// <param name="changed">Called when the preparation has ended.</param>
+/// <param name="ending">Cancelled when the agent exits.</param>
+internal sealed partial class StopPreparer(LocalInstance instance, Action changed, CancellationToken ending)
+{
+    private static readonly TimeSpan ShortCheckpoint = TimeSpan.FromSeconds(2), ArchiverPoll = TimeSpan.FromMilliseconds(10);
+    // A command outlives the server, but a library runs inside it.
+    private static readonly TimeSpan CommandWait = TimeSpan.FromMilliseconds(500), LibraryWait = TimeSpan.FromSeconds(50);
+    private volatile StopPreparation? latest;
+    private volatile string progress = "", stalled = "";
+
+    public StopPreparation? Latest => latest is { EndedMs: null } running && progress.Length > 0 ? running with { Progress = progress } : latest;
+
+    /// <summary>The status message while the checkpoint makes no progress; empty otherwise.</summary>
+    public string Stalled => stalled;
+
+    public void Begin(PrepareStop order)
+    {
+        StopPreparation begun = latest = new(BootClock.NowMs);
+        progress = "";
+        _ = Task.Run(async () =>
+        {
+            bool stoodStill = false;
+            ActionOutcome outcome = await ActionOutcome.OfAsync(async () =>
+            {
+                if (instance.Controller.Current is not { } postmaster) return ActionOutcome.Ok;
+                var limit = new ProgressLimit("the checkpoint", TimeSpan.FromMilliseconds(order.StandstillMs))
+                { Report = message => stalled = message.Length == 0 ? "" : "the checkpoint before the stop makes no progress; check the disks" };
+                ActionOutcome written;
+                using (var monitor = ProgressMonitor.OfCheckpoint(postmaster, limit, bytes => progress = $"running a checkpoint, {bytes >> 20} MB written"))
+                {
+                    using var working = CancellationTokenSource.CreateLinkedTokenSource(ending, monitor.Hung);
+                    // A server that hangs does not answer the request to cancel either.
+                    written = await ActionOutcome.OfAsync(() => CheckpointAsync(working.Token).WaitAsync(working.Token));
+                    if (stoodStill = monitor.Hung.IsCancellationRequested) return new(limit.Failure);
+                }
+                if (order.EndsArchiver) await FinishArchiverAsync(postmaster);
+                return written;
+            });
+            if (outcome.Failure is { } reason) LogFailed(instance.Logger<ActionExecutor>(), reason);
+            latest = begun with { EndedMs = BootClock.NowMs, StoodStill = stoodStill };
+            changed();
+        });
+    }
+
+    /// <summary>Clients dirty new pages during a long checkpoint, so it is repeated for as long as that halves its time.</summary>
+    private async Task<ActionOutcome> CheckpointAsync(CancellationToken cancellation)
+    {
+        for (TimeSpan before = TimeSpan.MaxValue; ;)
+        {
+            long began = Stopwatch.GetTimestamp();
+            string? error = (await instance.Commands.CheckpointAsync(cancellation)).Error;
+            TimeSpan took = Stopwatch.GetElapsedTime(began);
+            if (error is not null || took < ShortCheckpoint || took > before / 2) return new(error);
+            before = took;
+        }
+    }
+
+    private async Task FinishArchiverAsync(Postmaster postmaster)
+    {
+        if (Archiver.Find(postmaster, instance.Settings.DataDir) is not { IsBusy: true } archiver) return;
+        progress = "waiting for the archiver to finish its file";
+        archiver.Finish();
+        long began = Stopwatch.GetTimestamp();
+        while (archiver.IsBusy && Stopwatch.GetElapsedTime(began) < (archiver.Command is null ? LibraryWait : CommandWait))
+            await Task.Delay(ArchiverPoll, ending);
+    }
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint before the shutdown failed: {Reason}")]
+    private static partial void LogFailed(ILogger logger, string reason);
+}

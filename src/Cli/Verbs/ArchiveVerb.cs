@@ -1,0 +1,42 @@
+using System.CommandLine;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+
+namespace Patroni.Raft.Cli.Verbs;
+
+/// <summary><c>archive</c>: the WAL that is not known to be in the archive.</summary>
+internal static class ArchiveVerb
+{
+    public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
+    {
+        var name = ClusterVerb.ClusterName();
+        var dismiss = new Option<bool>("--dismiss-gaps") { Description = "Stop reporting the gaps, and delete the members' copies of these files" };
+        Option<bool> force = ClusterVerb.Force();
+        var command = new Command("archive", "Show the WAL files that are not in the archive yet") { name, dismiss, force };
+        command.SetAction(async (parsed, stop) =>
+        {
+            using ClusterClient cluster = (await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop)).Item1;
+            ArchiveResponse archive = (await cluster.Api.GetAsync("/archive", stop)).Require<ArchiveResponse>();
+            bool hasGaps = archive.Unarchived.Any(static wal => wal.State == "gap");
+            foreach (UnarchivedInfo wal in archive.Unarchived) terminal.Output.WriteLine(Describe(wal));
+            if (!hasGaps || !parsed.GetValue(dismiss))
+            {
+                terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and feature level 8."
+                    : !hasGaps ? "No gap is recorded."
+                    : "A recovery from an older backup may end at the gap. Start a member that has the files, or take a new base backup.\n"
+                        + "If the archive has an incomplete copy of a file, remove that copy. If its copies are complete, use --dismiss-gaps.");
+                return hasGaps ? 1 : 0;
+            }
+            if (!parsed.GetValue(force) && !terminal.Confirm("The members will delete their copies of these files. Dismiss the gaps?"))
+                throw new CliException("Aborting");
+            ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/gaps", null, stop);
+            terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());
+            return 0;
+        });
+        root.Subcommands.Add(command);
+    }
+
+    private static string Describe(UnarchivedInfo wal) =>
+        $"{wal.State,-8} {wal.First}{(wal.Last is null ? " and later" : wal.Last == wal.First ? "" : $" to {wal.Last}")}"
+        + (wal.Member is null ? "" : $", to be archived by {wal.Member}");
+}

@@ -1,0 +1,39 @@
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Processes;
+
+namespace Patroni.Raft.Postgres.Archiving;
+
+/// <summary>Reads the settings by which a primary on this data directory archives, from all configuration files.</summary>
+public static class ArchiveSettings
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    /// <summary>The value of <c>archive_mode</c>. An unreadable configuration counts as <c>on</c>, which keeps all files.</summary>
+    public static async Task<string> ModeAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        try
+        {
+            return await ReadAsync(settings, "archive_mode", cancellation);
+        }
+        catch (IOException)
+        {
+            return "on";
+        }
+    }
+
+    /// <summary>The value of a setting.</summary>
+    /// <exception cref="IOException">The configuration cannot be read.</exception>
+    public static async Task<string> ReadAsync(PostgresSettings settings, string name, CancellationToken cancellation)
+    {
+        if ((settings.AsPrimary.Parameters.ContainsKey(name) || settings.AsReplica.Parameters.ContainsKey(name))
+            && settings.In(isReplica: false).Parameters.TryGetValue(name, out string? ofPrimary)) return ofPrimary;
+        ToolResult result = await Tool.RunAsync(new()
+        {
+            File = settings.Binary("postgres"),
+            Arguments = ["-D", settings.DataDir, $"--config_file={new ServerConfiguration(settings).ConfigurationFile}", "--log_min_messages=fatal", "-C", name],
+            WorkingDirectory = "/",
+            Environment = Tool.CLocale,
+        }, Limit, null, cancellation);
+        return result.IsSuccess ? result.Output.Trim() : throw new IOException($"cannot read the setting {name}: {result.Describe()}");
+    }
+}

@@ -1,0 +1,70 @@
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Archiving;
+
+/// <summary>The directory <c>pg_wal/archive_status</c>, in which PostgreSQL marks the files that wait for its archiver.</summary>
+/// <param name="dataDir">The data directory.</param>
+public sealed class ArchiveStatus(string dataDir)
+{
+    private readonly string wal = Path.Combine(dataDir, "pg_wal"), directory = Path.Combine(dataDir, "pg_wal", "archive_status");
+
+    /// <summary>How many files wait, counted up to <paramref name="maximum"/>.</summary>
+    public int Count(int maximum = 1000)
+    {
+        try
+        {
+            return Directory.EnumerateFiles(directory, "*.ready").Take(maximum).Count();
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return 0;
+        }
+    }
+
+    /// <summary>Marks the segment of the shutdown checkpoint as waiting, although it is not full.</summary>
+    public void AddLastSegment(ControlData control)
+    {
+        string last = Path.Combine(directory, Divergence.SegmentName(control.CheckpointTimeline, control.CheckpointLocation, control.WalSegmentSizeBytes));
+        if (!File.Exists(last + ".done")) DurableFile.Write(last + ".ready", "");
+    }
+
+    /// <summary>The waiting files, in the archiver's order.</summary>
+    public IReadOnlyList<string> Waiting() => InOrder(Marked(".ready"));
+
+    /// <summary>Keeps PostgreSQL from archiving files.</summary>
+    public void MarkDone(IReadOnlyCollection<string> names)
+    {
+        foreach (string path in names.Select(name => Path.Combine(directory, name))) _ = Libc.Rename(path + ".ready", path + ".done");
+        if (names.Count > 0) DurableFile.FsyncDirectory(directory);
+    }
+
+    /// <summary>History files come first, because a promotion elsewhere needs them to choose its timeline.</summary>
+    internal static IReadOnlyList<string> InOrder(IEnumerable<string> names) =>
+        [.. names.Distinct().OrderByDescending(static name => name.EndsWith(".history", StringComparison.Ordinal)).ThenBy(static name => name, StringComparer.Ordinal)];
+
+    /// <summary>The files of a primary's own timeline that its archiver has finished. It takes the oldest segment first.</summary>
+    /// <param name="timeline">The timeline.</param>
+    /// <param name="writing">The segment that was being written before this call; null if the primary has stopped.</param>
+    /// <param name="segmentBytes">The size of a segment.</param>
+    internal WalSet Archived(TimelineId timeline, long? writing, int segmentBytes)
+    {
+        long[] Segments(string suffix) =>
+            [.. Marked(suffix).Select(name => SegmentRange.Parse(name, segmentBytes))
+                .Where(file => file?.Timeline == timeline).Select(static file => file!.First)];
+        long[] waiting = Segments(".ready");
+        long end = waiting.Where(static segment => segment > 0).Min(static segment => (long?)segment) ?? writing ?? Segments(".done").Append(0).Max() + 1;
+        return new(new SegmentRange(timeline, waiting.Contains(0) ? 1 : 0, end));
+    }
+
+    /// <summary>The first segment of the newest base backup that is no clone. PostgreSQL keeps the history file of the last backup.</summary>
+    internal SegmentRange? NewestBackup(int segmentBytes) => Directory.EnumerateFiles(wal, new string('?', 24) + ".*.backup")
+        .Where(static path => DurableFile.TryRead(path) is { } text && text.Contains("\nSTOP TIME: ", StringComparison.Ordinal)
+            && !text.Contains($"\nLABEL: {Cloner.Label}\n", StringComparison.Ordinal))
+        .Max(StringComparer.Ordinal) is { } newest ? SegmentRange.Parse(Path.GetFileName(newest).Split('.')[0], segmentBytes) : null;
+
+    private IEnumerable<string> Marked(string suffix) => !Directory.Exists(directory) ? []
+        : Directory.EnumerateFiles(directory, "*" + suffix).Select(static path => Path.GetFileNameWithoutExtension(path));
+}

@@ -1,0 +1,95 @@
+using System.Text.Json;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Archiving;
+
+/// <summary>What a member that may be promoted can lose if it does not ask the archive for more WAL.</summary>
+public enum ArchiveNeed
+{
+    /// <summary>The archive may have commits that the member lacks. The member waits for it without a limit.</summary>
+    Needed,
+    /// <summary>
+    /// An asynchronous standby has streamed every segment that the primary is known to have completed. The archive can
+    /// only have WAL from after the primary's last report, which every asynchronous failover may lose.
+    /// </summary>
+    OnlyUnreportedWal,
+    /// <summary>The member has every acknowledged commit, or an operator has accepted the loss.</summary>
+    None,
+}
+
+/// <summary>Decides from WAL positions, and never from time, whether a promotion needs the archive.</summary>
+public static class ArchivedWalRules
+{
+    /// <summary>The need of this member while the cluster has no primary.</summary>
+    public static ArchiveNeed Need(NodeView view)
+    {
+        ClusterState state = view.State;
+        // A standby leader is not promoted, and fetches the WAL after its election.
+        if (state is { IsStandbyCluster: true, Settings.IsStandbyCluster: true } || AcceptsLoss(view)) return ArchiveNeed.None;
+        int segmentBytes = view.Observed.Postgres.SegmentBytes;
+        if (view.Data is not PresentData data || view.MissingWal is not null || segmentBytes == 0 || EndOf(view) is not { } end) return ArchiveNeed.Needed;
+        if (LeavesRemote(state))
+            return TokenOf(state) is { } token && token.Timeline == end.Timeline && end.Lsn > token.ShutdownLsn ? ArchiveNeed.None : ArchiveNeed.Needed;
+        if (state.LatestPromotion is not { } latest || end.Timeline < latest.Timeline) return ArchiveNeed.Needed;
+        if (SincePromotion(state).Any(past => past is VacancyOpened { ShutdownLsn: { IsValid: true } shutdown } && end.Lsn > shutdown)) return ArchiveNeed.None;
+        long segment = SegmentRange.SegmentOf(end.Lsn, segmentBytes);
+        if (ArchiveState.Of(state) is { } archive && new WalSet(archive.Settled).Contains(SegmentRange.Of(end.Timeline, segment))) return ArchiveNeed.Needed;
+        bool? isArchived = view.Observed.Postgres.SegmentProbe is { } probe && IsCurrent(view, probe) ? probe.IsFound : null;
+        if (isArchived is { } found) return found ? ArchiveNeed.Needed : ArchiveNeed.None;
+        if (segment < SegmentRange.SegmentOf(state.Vacancy?.LastLeaderLsn ?? state.Lease?.KnownLsn ?? default, segmentBytes)) return ArchiveNeed.Needed;
+        if (latest.Node == view.Self || state.Sync.Covers(view.Self, data.Incarnation)) return ArchiveNeed.None;
+        return view.Memory.Replication.Continuity.HasStreamed ? ArchiveNeed.OnlyUnreportedWal : ArchiveNeed.Needed;
+    }
+
+    /// <summary>The <c>standby_cluster.restore_command</c> that stays in effect until the cluster is promoted, or null.</summary>
+    public static string? FormerRestoreCommand(ClusterState state) => LeavesRemote(state)
+        ? state.ConfigVersions?.Reverse().Select(static version => DynamicConfiguration.ReadAccepted(version.Json).Remote)
+            .FirstOrDefault(static remote => remote is not null)?.RestoreCommand
+        : null;
+
+    /// <summary>Whether <c>standby_cluster</c> was removed, and no member has been promoted yet.</summary>
+    public static bool LeavesRemote(ClusterState state) => state.Leadership is Vacant or Elected && !state.Settings.IsStandbyCluster
+        && (state.IsStandbyCluster || SincePromotion(state).Any(static past => past is FollowingEnded));
+
+    /// <summary>The first segment that the member lacks in whole or in part, or null.</summary>
+    internal static SegmentRange? NextSegment(NodeView view) => EndOf(view) is { } end && view.Observed.Postgres.SegmentBytes is > 0 and var bytes
+        ? SegmentRange.Of(end.Timeline, SegmentRange.SegmentOf(end.Lsn, bytes))
+        : null;
+
+    /// <summary>Whether a probe asks for that segment, and began after the primary was lost.</summary>
+    internal static bool IsCurrent(NodeView view, ArchiveProbe probe) =>
+        probe.File == NextSegment(view) && probe.BeganMs >= view.Observed.Raft.Timers.VacancyAtMs;
+
+    private static WalPosition? EndOf(NodeView view) =>
+        view.Server is StandbyServer { EndOfWal.IsValid: true } standby ? new(standby.Timeline, standby.ReachedLsn)
+        : view.Server.Recovery.End is { } end ? new(end.Timeline, end.Lsn)
+        : (view.Data as PresentData)?.WalEnd;
+
+    /// <summary>An election clears the request, so the winner finds it in the events.</summary>
+    private static bool AcceptsLoss(NodeView view)
+    {
+        HandoverRequest? request = view.State.Handover;
+        if (view.State.Leader == view.Self)
+        {
+            request ??= SincePromotion(view.State).TakeWhile(static past => past is not VacancyOpened)
+                .OfType<HandoverRequested>().FirstOrDefault()?.Request;
+        }
+        return request is { AcceptsDataLoss: true } && request.Candidate == view.Self;
+    }
+
+    private static DemotionToken? TokenOf(ClusterState state) => state.Operation is { Kind: PromotionParameters.Kind } operation
+        ? DemotionToken.Parse(JsonSerializer.Deserialize(operation.Parameters, OperationParameters.Default.PromotionParameters)?.Token ?? "")
+        : null;
+
+    /// <summary>The events since the last recorded promotion, newest first.</summary>
+    private static IEnumerable<ClusterEvent> SincePromotion(ClusterState state)
+    {
+        for (int i = state.Events.Length - 1; i >= 0 && state.Events[i].Index >= (state.LatestPromotion?.Index ?? 0); i--)
+            yield return state.Events[i].Event;
+    }
+}

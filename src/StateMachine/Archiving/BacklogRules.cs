@@ -1,0 +1,170 @@
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Archiving;
+
+/// <summary>
+/// Decides which member archives the WAL that a former primary has left. With <c>archive_mode = on</c>, PostgreSQL takes
+/// all WAL that it received as a standby for archived. A file has one owner at a time: the member that wrote it, then
+/// the new primary, and then any member that has it.
+/// </summary>
+public static class BacklogRules
+{
+    /// <summary>Every switchover leaves one segment, which is no problem if it is archived at once.</summary>
+    private const long ReportAfterMs = 3_000;
+
+    /// <summary>After this time without an archived file, the member lets other members try. It keeps its copies.</summary>
+    private const long StandstillMs = 60_000;
+
+    /// <summary>How long an exiting agent continues to archive. The remaining files are kept.</summary>
+    private const long ExitMs = 30_000;
+
+    /// <summary>The order for the backlog; null if nothing may be done with it.</summary>
+    public static ArchiveOrder? OrderOf(NodeView view)
+    {
+        ClusterState state = view.State;
+        int segmentBytes = view.Observed.Postgres.SegmentBytes;
+        if (!view.StateIsCurrent || segmentBytes == 0 || view.Data is not PresentData data || data.SystemIdentifier != state.SystemIdentifier
+            || view.Observed.Directory.Problem is not null) return null;
+        // The lineage of a standby cluster also names timelines that were made elsewhere. These have no files to archive.
+        TimelineId own = state.Lineage.LastOrDefault(promotion => promotion.Node == view.Self)?.Timeline ?? default;
+        PrimaryServer? primary = RecordedPrimary(view);
+        var order = new ArchiveOrder(state.SystemIdentifier, segmentBytes, own)
+        {
+            Writing = primary is not null && view.Observed.Postgres.ArchivesAlone
+                ? SegmentRange.Of(primary.Timeline, SegmentRange.SegmentOf(primary.WriteLsn, segmentBytes))
+                : null,
+            // During an election the member may become the primary again, and the winner needs the processors.
+            Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || view.Observed.Agent.ShutdownRequested)
+                && (view.Server is ServerStopped ? !state.Settings.Pause : data.IsStandby),
+        };
+        if (ArchiveState.Of(state) is not { } archive) return order;
+        WalSet inherited = primary?.Timeline == archive.Timeline ? archive.Where(wal => wal.Files.Timeline < archive.Timeline) : default;
+        WalSet left = archive.Where(wal => wal.Owner is { } owner && owner != view.Self);
+        return order with
+        {
+            IsTracked = true,
+            Keep = view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
+                ? Replayed(archive.Gaps(), SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
+                : inherited,
+            Leave = left + (archive.Where(static wal => wal.Owner is null) - view.Observed.Archive.Refused),
+            Verify = inherited + archive.Gaps() - left,
+            Drop = new(archive.Settled),
+        };
+    }
+
+    /// <summary>The change of the cluster's record that is due, or null.</summary>
+    public static SetArchiveState? Update(NodeView view)
+    {
+        if (!view.StateIsCurrent || view.State is not { FeatureLevel: >= FeatureLevels.ArchiveLevel, Leadership: Led }) return null;
+        ArchiveState? known = view.State.Archive, next = Next(view);
+        bool isSame = known is null || next is null ? ReferenceEquals(known, next)
+            : known.SystemIdentifier == next.SystemIdentifier && known.Unarchived.SequenceEqual(next.Unarchived);
+        return isSame ? null : new(known?.Version ?? 0, next);
+    }
+
+    /// <summary>The number of WAL files that the cluster has yet to archive, as far as the primary knows.</summary>
+    internal static long Waiting(NodeView view) =>
+        view.Observed.Postgres.ArchiveWaiting + (ArchiveState.Of(view.State)?.Backlog().Count ?? 0);
+
+    /// <summary>Whether an exiting agent waits for its backlog. No member may be left that could archive the last segment.</summary>
+    internal static bool DelaysExit(NodeView view) =>
+        view.Observed.Archive is { Failure: "" } own && OrderOf(view) is { Collects: true } && (!own.IsCollected || own.Due > 0)
+        && view.Data is PresentData { IsStandby: false } && view.NowMs - view.Memory.Actions.Last?.EndedMs < ExitMs;
+
+    /// <summary>The problem of a backlog that lasts, or null.</summary>
+    internal static MemberProblem? Backlog(NodeObservation world)
+    {
+        ArchiveObservation own = world.Archive;
+        if (!(world.NowMs - own.DueSinceMs >= ReportAfterMs)) return null;
+        string detail = own.Failure.Length > 0 ? $"; the last attempt failed: {own.Failure}"
+            : StandsStill(world) ? $"; no file was archived for {StandstillMs / 1000} s, so check archive_command on {world.Self}"
+            : "";
+        return new(ProblemCodes.ArchiveBacklog, $"archiving WAL in the background, {own.Due} {(own.Due == 1 ? "file" : "files")} left{detail}");
+    }
+
+    /// <summary>The problem of a gap, which the leader reports; or null.</summary>
+    internal static MemberProblem? Gap(NodeObservation world) =>
+        world.State.Leader == world.Self && ArchiveState.Of(world.State) is { } archive && archive.Gaps().Ranges is [var first, .. var more]
+            ? new(ProblemCodes.ArchiveGap, $"WAL {first.Describe(archive.SegmentBytes)}{(more.IsEmpty ? "" : " and later files")} could not be "
+                + "archived, so a recovery from an older backup may end there; take a new base backup, or see 'patroni-raft archive'")
+            : null;
+
+    private static ArchiveState? Next(NodeView view)
+    {
+        ArchiveState? archive = ArchiveState.Of(view.State);
+        ArchiveObservation own = view.Observed.Archive;
+        bool isCurrent = own.SystemIdentifier == view.State.SystemIdentifier;
+        if (RecordedPrimary(view) is not { } primary)
+        {
+            if (isCurrent) archive = archive?.Settle(own.Archived);
+            return archive is null || view.State.Leader == view.Self ? archive : AsReplica(view, archive);
+        }
+        if (!view.Observed.Postgres.ArchivesAlone) return null;
+        if (!isCurrent) return archive;
+        if (archive is null && !own.Archived.Ranges.Any(files => files.Timeline == primary.Timeline)) return null;
+        archive ??= new(own.SystemIdentifier, view.Observed.Postgres.SegmentBytes, primary.Timeline,
+            [new(new(primary.Timeline, 0, SegmentRange.OpenEnd), view.Self, false)], [], 0);
+        return AsPrimary(view, AfterPromotion(archive, primary, view.Self).Settle(own.Archived));
+    }
+
+    /// <summary>Ends each timeline before the segment in which it was left. The next timeline has a copy of that segment.</summary>
+    private static ArchiveState AfterPromotion(ArchiveState archive, PrimaryServer primary, NodeName self)
+    {
+        if (primary.Timeline <= archive.Timeline || primary.History.IsEmpty) return archive;
+        // The history is limited to the newest timelines.
+        List<UnarchivedWal> entries =
+            [.. archive.Unarchived.Where(wal => wal.Files.Timeline < primary.History[0].Timeline && wal.Files.End < SegmentRange.OpenEnd)];
+        long first = SegmentRange.OpenEnd;
+        foreach (TimelineFork fork in primary.History) Add(fork.Timeline, SegmentRange.SegmentOf(fork.SwitchLsn, archive.SegmentBytes));
+        Add(primary.Timeline, SegmentRange.OpenEnd);
+        return archive.With(entries) with { Timeline = primary.Timeline };
+
+        void Add(TimelineId timeline, long end)
+        {
+            entries.AddRange(timeline > archive.Timeline
+                ? [new(SegmentRange.Of(timeline, 0), self, false), new(new(timeline, first, end), self, false)]
+                : archive.Unarchived.Where(wal => wal.Files.Timeline == timeline)
+                    .Select(wal => wal with { Files = wal.Files with { End = Math.Min(wal.Files.End, end) } }));
+            first = end;
+        }
+    }
+
+    private static ArchiveState AsPrimary(NodeView view, ArchiveState archive)
+    {
+        ArchiveObservation own = view.Observed.Archive;
+        if (own.Backup is { } backup) archive = archive.Settle(archive.Gaps().Before(backup.Timeline, backup.First));
+        archive = archive.Change(archive.Where(wal => wal.Owner is not { } owner || !CanArchive(view.State, owner)), wal => wal with { Owner = view.Self });
+        // While the archive takes no file at all, a refusal says nothing about a single file.
+        WalSet failed = own.Missing + (view.Observed.Postgres.ArchivingFails ? own.Refused & archive.Gaps() : own.Refused);
+        return archive.Change(archive.Where(wal => wal.Owner == view.Self) & failed, static wal => wal with { Owner = null, IsGap = true });
+    }
+
+    private static ArchiveState AsReplica(NodeView view, ArchiveState archive)
+    {
+        ArchiveObservation own = view.Observed.Archive;
+        bool isAble = OrderOf(view) is { Collects: true };
+        if (archive.Timeline != view.State.LatestPromotion?.Timeline || (isAble ? !own.IsCollected : view.MayBeWritable)) return archive;
+        WalSet able = own.Running + (isAble && !StandsStill(view.Observed) ? own.Held : default) - own.Refused;
+        archive = archive.Change(archive.Where(wal => wal.Owner == view.Self) - able, static wal => wal with { Owner = null });
+        return CanArchive(view.State, view.Self)
+            ? archive.Change(archive.Where(static wal => wal is { Owner: null, IsGap: true }) & able, wal => wal with { Owner = view.Self })
+            : archive;
+    }
+
+    private static WalSet Replayed(WalSet files, long segment) => new(files.Ranges.Select(range => range with { End = Math.Min(range.End, segment) }));
+
+    private static bool StandsStill(NodeObservation world) => world.Archive.Due > 0 && world.NowMs - world.Archive.ProgressMs >= StandstillMs;
+
+    private static bool CanArchive(ClusterState state, NodeName node) =>
+        state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive, Report.DiskTrouble: "" };
+
+    private static PrimaryServer? RecordedPrimary(NodeView view) =>
+        view is { Server: PrimaryServer primary, State.Leadership: Led led } && led.Lease.Holder == view.Self && led.Promotion.Timeline == primary.Timeline
+            ? primary
+            : null;
+}

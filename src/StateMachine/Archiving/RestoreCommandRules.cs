@@ -1,0 +1,136 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Archiving;
+
+/// <summary>
+/// Decides when a standby does without its <c>restore_command</c>. PostgreSQL calls the command several times before it
+/// streams and during a promotion, even if it lacks no WAL. A reload prevents further calls, but only a restart ends a call.
+/// </summary>
+public static class RestoreCommandRules
+{
+    /// <summary>When a probe is killed.</summary>
+    internal const long ProbeLimitMs = 60_000;
+
+    /// <summary>The longest silence of a call that still lets a failover finish within 25 s.</summary>
+    internal const long SilentMs = 22_000;
+
+    /// <summary>How long clients wait for calls that cannot deliver a commit.</summary>
+    internal const long OutageMs = 5_000;
+
+    private const long SlowMs = 1_000, ProbeEveryMs = 300_000, RecentProbeMs = 2_000, ProbeWaitMs = 3_000, WithoutStreamMs = 60_000;
+    private const int ReloadingMajor = 14, MostDoublings = 7;
+
+    /// <summary>Whether the command should be suspended now.</summary>
+    public static bool Suspends(NodeView view)
+    {
+        ClusterState state = view.State;
+        bool isSuspended = view.Server.Recovery.WithoutArchiveSinceMs is not null;
+        if (view.Server is PrimaryServer || (!isSuspended && !MaySuspend(view.Observed))) return false;
+        if (state.Leadership is not Led led)
+        {
+            // A look from before the election may lack the last WAL. A member that cannot win needs no archive.
+            if (isSuspended && (view.SeenBeforeVacancy || (state.Leader ?? state.Vacancy?.Candidate ?? view.Self) != view.Self)) return true;
+            // A restart forgets that the member has streamed.
+            if (isSuspended && view.Memory.Actions.SkipsArchiveAt == view.Observed.Raft.Timers.VacancyAtMs && !ArchivedWalRules.LeavesRemote(state))
+                return true;
+            return (isSuspended || IsSlow(view)) && ArchivedWalRules.Need(view) == ArchiveNeed.None;
+        }
+        if (!CanStream(view)) return false;
+        MemberReport? leader = state.Members.GetValueOrDefault(led.Lease.Holder)?.Report;
+        if (view.Server is StandbyServer { IsStreaming: true } streaming && streaming.Timeline == led.Promotion.Timeline)
+        {
+            if (isSuspended) return leader is { PreparesStop: true } or { State: not PostgresState.Running } || !CanReload(view.Observed);
+            return leader is { PreparesStop: true } && ProbeDue(view) is null
+                && view.Observed.Postgres.TimelineProbe is { } probe && (probe.EndedMs is not null || view.NowMs - probe.BeganMs >= ProbeWaitMs);
+        }
+        ReplicationMemory seen = view.Memory.Replication;
+        long idleMs = view.NowMs - Math.Max(seen.StreamedMs, isSuspended ? Math.Max(seen.Replayed.AtMs, view.Server.Recovery.WithoutArchiveSinceMs ?? 0) : 0);
+        return idleMs < WithoutStreamMs && (isSuspended || (IsSlow(view) && seen.StreamedMs > 0));
+    }
+
+    /// <summary>Whether the running call should be ended by a restart, because the member loses nothing without the archive.</summary>
+    public static bool Bypasses(NodeView view)
+    {
+        RecoveryView recovery = view.Server.Recovery;
+        if (recovery.RestoreBusyMs < OutageMs) return false;
+        if (view.State.Leadership is Led)
+        {
+            // The limit doubles, so that a standby which depends on a slow archive still makes progress.
+            return CanStream(view) && !view.State.Settings.Pause
+                && recovery.RestoreSilentMs >= (BlocksCommits(view) ? OutageMs : SilentMs) << Math.Min(recovery.StartsWithoutArchive, MostDoublings);
+        }
+        return ArchivedWalRules.Need(view) switch
+        {
+            // Without the archive, a promotion would take the number of a foreign timeline.
+            ArchiveNeed.None => view.Observed.Postgres.TimelineProbe is not { IsFound: true } || Hangs(view.Server),
+            ArchiveNeed.OnlyUnreportedWal => Hangs(view.Server),
+            _ => false,
+        };
+    }
+
+    /// <summary>Whether a standby that is about to start uses the command.</summary>
+    internal static ArchiveUse AtStart(NodeView view, NodeName? upstream)
+    {
+        if (!CanReload(view.Observed) || !view.Traits.RestoresFromArchive || view.Data is not PresentData data) return ArchiveUse.Always;
+        if (view.State.Leadership is not Led) return ArchivedWalRules.Need(view) == ArchiveNeed.None ? ArchiveUse.IfFast : ArchiveUse.Always;
+        // A restored backup needs the archive to become consistent.
+        bool isRewound = view.Memory.Actions.Last is { Kind: ActionKind.Rewind };
+        if (upstream is null || !CanStream(view) || (data.NeverConsistent && !isRewound)) return ArchiveUse.Always;
+        // Commits may wait for a former primary, and the new primary has all WAL that it needs.
+        return isRewound || !data.IsStandby || IsSlow(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
+    }
+
+    /// <summary>
+    /// The file to ask the archive for now, or null. A streaming standby asks for the next timeline's history, which tells the
+    /// archive's speed, and whether a promotion without the archive would reuse a timeline number.
+    /// </summary>
+    internal static SegmentRange? ProbeDue(NodeView view)
+    {
+        PostgresObservation seen = view.Observed.Postgres;
+        if (!view.Traits.RestoresFromArchive || view.State.IsStandbyCluster) return null;
+        if (view.State.Leadership is not Led led)
+        {
+            bool isAsked = seen.SegmentProbe is { } asked && (asked.EndedMs is null || ArchivedWalRules.IsCurrent(view, asked));
+            return isAsked || view.Server.Recovery.RestoreBusyMs < SlowMs || ArchivedWalRules.Need(view) == ArchiveNeed.None
+                || ArchivedWalRules.LeavesRemote(view.State) ? null : ArchivedWalRules.NextSegment(view);
+        }
+        if (view.Server is not StandbyServer { IsStreaming: true, Recovery.WithoutArchiveSinceMs: null }) return null;
+        SegmentRange history = SegmentRange.Of(led.Promotion.Timeline.Next, 0);
+        long validMs = view.State.Members.GetValueOrDefault(led.Lease.Holder) is { Report.PreparesStop: true } ? RecentProbeMs : ProbeEveryMs;
+        return seen.TimelineProbe is { } last && (last.EndedMs is null || (last.File == history && view.NowMs - last.EndedMs < validMs)) ? null : history;
+    }
+
+    /// <summary>The value of <see cref="MemberReport.UsesArchive"/>.</summary>
+    internal static bool UsesArchive(NodeObservation world) =>
+        world is { State: { FeatureLevel: >= FeatureLevels.ArchiveLevel, IsStandbyCluster: false } }
+        && world.Server is StandbyServer { IsStreaming: true, Recovery.WithoutArchiveSinceMs: null } && MaySuspend(world);
+
+    /// <summary>The problem of a silent call that the member has to wait for, or null.</summary>
+    internal static MemberProblem? Problem(NodeView view) => !Hangs(view.Server) ? null : new(ProblemCodes.RestoreHangs,
+        $"restore_command has delivered nothing for more than {SilentMs / 1000} s; check the WAL archive"
+        + (view.State.Leadership is Led ? "" : ". To promote this member without the WAL that is only in the archive, run: "
+            + $"patroni-raft failover --candidate {view.Self} --accept-data-loss"));
+
+    internal static bool Hangs(ServerView server) => server.Recovery.RestoreSilentMs >= SilentMs;
+
+    internal static bool CanReload(NodeObservation world) => world.Postgres.MajorVersion >= ReloadingMajor;
+
+    /// <summary>Whether this standby is needed for commits, because strict mode has no other standby.</summary>
+    internal static bool BlocksCommits(NodeView view) => view.State.Settings.SynchronousModeStrict
+        && !view.State.Sync.Standbys.Any(standby => standby.Node != view.Self
+            && view.State.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" });
+
+    private static bool MaySuspend(NodeObservation world) =>
+        world.Traits.RestoresFromArchive && CanReload(world) && world.Postgres.TimelineProbe is not { IsFound: true };
+
+    private static bool CanStream(NodeView view) =>
+        view.State.Leader != view.Self && !view.Traits.NoStream && view.Server is not StandbyServer { MissingSegment.Length: > 0 }
+        && !view.Observed.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.WalRemoved);
+
+    private static bool IsSlow(NodeView view) => view.Server.Recovery.RestoreBusyMs >= SlowMs
+        || (view.Observed.Postgres.TimelineProbe is { } probe && (probe.EndedMs ?? view.NowMs) - probe.BeganMs >= SlowMs);
+}

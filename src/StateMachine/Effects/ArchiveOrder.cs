@@ -1,0 +1,25 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Effects;
+
+/// <summary>What a member does with its WAL backlog.</summary>
+/// <param name="SystemIdentifier">The database system. Files of another system are never archived.</param>
+/// <param name="SegmentBytes">The size of a WAL segment.</param>
+/// <param name="OwnTimeline">The newest recorded timeline that this member wrote. Another member may write any later one.</param>
+public sealed record ArchiveOrder(ulong SystemIdentifier, int SegmentBytes, TimelineId OwnTimeline)
+{
+    /// <summary>Whether the cluster state has a record of the unarchived WAL.</summary>
+    public bool IsTracked { get; init; }
+    /// <summary>On a running primary whose archiver is tracked: the segment that it writes. Otherwise null.</summary>
+    public SegmentRange? Writing { get; init; }
+    /// <summary>Whether the member is no primary, so that the files which its archiver has left go to the backlog.</summary>
+    public bool Collects { get; init; }
+    /// <summary>The complete files of <c>pg_wal</c> to add to the backlog.</summary>
+    public WalSet Keep { get; init; }
+    /// <summary>The files to keep without archiving them, because they are another member's task.</summary>
+    public WalSet Leave { get; init; }
+    /// <summary>The files to look for in the archive first, because a former primary may have archived them.</summary>
+    public WalSet Verify { get; init; }
+    /// <summary>The files to delete from the backlog.</summary>
+    public WalSet Drop { get; init; }
+}

@@ -1,0 +1,143 @@
+using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Decisions;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+using static Patroni.Raft.UnitTests.StateMachine.ArchiveViews;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>Member a has archived up to segment 4, and b was promoted in segment 9.</summary>
+public sealed class BacklogRulesTests
+{
+    private static readonly NodeName A = new("a"), B = new("b"), C = new("c");
+    private static readonly WalSet Left = Files(1, 5, 8);
+    private readonly TestCluster cluster = TestCluster.Led("a", "b", "c").Upgraded();
+
+    public BacklogRulesTests()
+    {
+        Settle(() => Primary(A, 1, new() { Archived = Files(1, 0, 4) }));
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", In(9)));
+        cluster.Close();
+        cluster.Promote(2, 1, In(9));
+        Settle(() => Primary(B, 2, new() { Held = Left }));
+    }
+
+    private ArchiveState Archive => cluster.State.Archive!;
+
+    [Fact]
+    public void The_new_primary_keeps_the_files_of_a_live_member_and_archives_those_of_a_silent_one()
+    {
+        ArchiveOrder order = BacklogRules.OrderOf(Primary(B, 2, new()))!;
+        Assert.Equal((Left, Left, Left), (OwnedBy(A), order.Keep, order.Leave));
+        Assert.Equal(new Lsn((6ul * SegmentBytes) - 1), Archive.RetainedUntil());
+
+        cluster.Silence("a");
+        Settle(() => Primary(B, 2, new() { Held = Left }));
+
+        order = BacklogRules.OrderOf(Primary(B, 2, new()))!;
+        Assert.Equal((Left, default(WalSet), Left), (OwnedBy(B), order.Leave, order.Verify));
+    }
+
+    [Fact]
+    public void A_second_failover_passes_on_the_old_segments_and_the_history_file()
+    {
+        cluster.Silence("a");
+        cluster.Silence("b");
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("c", In(11), 2, history: TestCluster.Fork(1, In(9))));
+        cluster.Close();
+        cluster.Promote(3, 2, In(11));
+
+        Settle(() => Primary(C, 3, new()));
+
+        Assert.Equal(Left + Files(2, 0, 0) + Files(2, 9, 10), OwnedBy(C));
+    }
+
+    [Fact]
+    public void A_former_primary_gives_up_what_it_lacks_or_cannot_archive_but_not_its_running_call()
+    {
+        Settle(() => Replica(A, new()));
+        Assert.Equal(Left, OwnedBy(A));
+
+        ArchiveObservation backlog = new() { IsCollected = true, Held = Files(1, 5, 7), Refused = Files(1, 5, 5), Running = Files(1, 6, 6) };
+        Settle(() => Replica(A, backlog));
+        Assert.Equal(Files(1, 6, 7), OwnedBy(A));
+
+        Settle(() => Replica(A, backlog with { Due = 2, ProgressMs = 0 }));
+        Assert.Equal(Files(1, 6, 6), OwnedBy(A));
+    }
+
+    [Fact]
+    public void A_gap_is_closed_by_a_member_that_has_the_file_or_by_a_later_backup()
+    {
+        cluster.Silence("a");
+        ArchiveObservation lacking = new() { Missing = Files(1, 5, 6), Held = Files(1, 7, 8), Backup = SegmentRange.Of(new(1), 5) };
+        Settle(() => Primary(B, 2, lacking));
+        Assert.Equal(Files(1, 5, 6), Archive.Gaps());
+
+        Settle(() => Replica(C, new() { IsCollected = true, Held = Files(1, 6, 6) }));
+        Assert.Equal(C, Archive.Unarchived.Single(static wal => wal.Files.First == 6).Owner);
+        Settle(() => Replica(C, new() { IsCollected = true, Archived = Files(1, 6, 6) }));
+        Assert.Equal(Files(1, 5, 5), Archive.Gaps());
+
+        Settle(() => Primary(B, 2, lacking with { Backup = SegmentRange.Of(new(2), 10) }));
+        Assert.Equal((default(WalSet), Files(1, 7, 8)), (Archive.Gaps(), Archive.Backlog()));
+    }
+
+    [Fact]
+    public void A_refusal_is_no_gap_while_the_archive_takes_nothing()
+    {
+        cluster.Silence("a");
+        ArchiveObservation refused = new() { Held = Left, Refused = Left };
+        Settle(() => Primary(B, 2, refused).WithPostgres(static seen => seen with { ArchivingFails = true }));
+        Assert.True(Archive.Gaps().IsEmpty);
+
+        Settle(() => Primary(B, 2, refused));
+        Assert.Equal(Left, Archive.Gaps());
+    }
+
+    [Fact]
+    public void Tracking_ends_with_archive_mode_and_needs_feature_level_8()
+    {
+        Assert.Null(BacklogRules.Update(Primary(B, 2, new() { Archived = Left }).WithState(cluster.State with { FeatureLevel = 7 })));
+        cluster.Refuse(OutcomeCode.StaleVersion, new SetArchiveState(Archive.Version - 1, null));
+
+        Settle(() => Primary(B, 2, new()).WithPostgres(static seen => seen with { ArchivesAlone = false }));
+
+        Assert.Null(cluster.State.Archive);
+    }
+
+    [Fact]
+    public void An_exiting_agent_archives_for_30_seconds()
+    {
+        NodeView view = cluster.View(A, data: new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, true, new(In(9))))
+            .Archiving().WithBacklog(new() { IsCollected = true, Due = 4 }).WithShutdownRequested(true);
+        view = view.WithLastAction(new(ActionKind.Stop, true, "", view.NowMs, ""));
+
+        Assert.Equal("shutdown.archive", NodeDecisions.Decide(view).Rule.Id);
+        Assert.IsType<EndAgent>(Assert.Single(NodeDecisions.Decide(view.WithNowMs(view.NowMs + 30_000)).Effects));
+    }
+
+    private WalSet OwnedBy(NodeName node) => Archive.Where(wal => wal.Owner == node) & Archive.Backlog();
+
+    /// <summary>Applies the member's change. A second one must not follow, or the Raft log would grow without end.</summary>
+    private void Settle(Func<NodeView> view)
+    {
+        if (BacklogRules.Update(view()) is { } change) cluster.Accept(change);
+        Assert.Null(BacklogRules.Update(view()));
+    }
+
+    private NodeView Primary(NodeName node, uint timeline, ArchiveObservation backlog) => TestCluster.Holding(cluster.View(node,
+            new PrimaryServer(new(timeline), new(In(12)), new(timeline), default,
+                [.. cluster.State.History.Select(static left => new TimelineFork(left.Timeline, left.SwitchLsn))])))
+        .Archiving().WithBacklog(backlog);
+
+    private NodeView Replica(NodeName node, ArchiveObservation backlog) =>
+        cluster.View(node, new StandbyServer(new(2), new(In(12)), new(In(12)), B, true, [])).Archiving().WithBacklog(backlog);
+}
