@@ -3,66 +3,93 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
 
-/// <summary>A primary whose archiver is slow: its standbys have all WAL, and whoever waits for the archive makes clients wait too.</summary>
+/// <summary>A planned stop neither waits for the archiver nor cuts its file, and the backlog is archived afterwards.</summary>
 public sealed class SlowArchiverTests
 {
-    /// <summary>
-    /// archive_command hangs until a file is removed: no time is measured, what waits for it would wait until pg_ctl_timeout and kill. As the manual advises it
-    /// replaces no file, so that one of which half is there stays so; a clean stop begins a new segment, and the archiver is at one then.
-    /// </summary>
+    private static readonly ClusterOptions TwoCopies = ClusterOptions.Calm with { DataNodes = 2, Witness = true };
+
     [Fact]
-    public async Task A_switchover_does_not_wait_for_the_archiver_and_the_archive_gets_every_file()
+    public Task A_switchover_does_not_wait_for_the_archiver_and_the_archive_gets_every_file() =>
+        GatedArchive.RunAsync(TwoCopies, restores: false, async (cluster, archive) =>
+        {
+            await cluster.StrictStandbyAsync();
+            TestNode old = await HoldAsync(cluster, archive);
+
+            await cluster.SwitchOverAsync();
+            // In strict mode these commits need the old primary as a standby.
+            await cluster.WholeAsync();
+            await GatedArchive.WriteAsync(await cluster.PrimaryAsync(), 1);
+            await GatedArchive.ReportsAsync(old, "archive.backlog");
+            archive.Open($"held-{old.Name}");
+
+            await archive.IsCompleteAsync();
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task A_restart_in_place_lets_the_running_command_finish(bool crashes) => GatedArchive.RunAsync(
+        ClusterOptions.Calm with { DataNodes = 1 }, restores: false, async (cluster, archive) =>
+        {
+            TestNode primary = await HoldAsync(cluster, archive);
+            int postmaster = primary.PostmasterId();
+
+            if (crashes) ProcessControl.Signal(postmaster, ProcessControl.SigKill);
+            else Assert.Equal(0, (await cluster.CommandAsync("restart", TestCluster.Scope, "--force")).ExitCode);
+            await Wait.UntilAsync("a new postmaster", async () => await primary.TrySqlAsync("SELECT true") is true && primary.PostmasterId() != postmaster);
+            archive.Open($"held-{primary.Name}");
+
+            await archive.IsCompleteAsync();
+        });
+
+    /// <summary>Without slots, only the old primary has these segments.</summary>
+    [Fact]
+    public Task The_backlog_of_an_archive_library_survives_recycling_and_a_reclone() => GatedArchive.RunAsync(TwoCopies, restores: false,
+        async (cluster, archive) =>
+        {
+            TestNode old = await cluster.PrimaryAsync();
+            await archive.SettleAsync();
+            File.SetUnixFileMode(archive.Directory, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+            await archive.RecycleAsync();
+
+            await cluster.SwitchOverAsync();
+            await cluster.WholeAsync();
+            await archive.RecycleAsync();
+            Assert.Equal(0, (await cluster.CommandAsync("reinit", TestCluster.Scope, old.Name, "--force", "--wait")).ExitCode);
+            File.SetUnixFileMode(archive.Directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+
+            await archive.IsCompleteAsync();
+        },
+        static (dynamic, archive) =>
+        {
+            dynamic["postgresql"]!["use_slots"] = false;
+            var parameters = dynamic["postgresql"]!["parameters"]!;
+            (parameters["archive_command"], parameters["archive_library"]) = ("", "basic_archive");
+            parameters["basic_archive.archive_directory"] = archive.Directory;
+        });
+
+    [Fact]
+    public Task An_agent_that_is_stopped_archives_the_last_commits() => GatedArchive.RunAsync(
+        ClusterOptions.Calm with { DataNodes = 1 }, restores: false, async (cluster, archive) =>
+        {
+            TestNode primary = await cluster.PrimaryAsync();
+            string last = await primary.SqlAsync<string>("INSERT INTO rows VALUES (1) RETURNING pg_walfile_name(pg_current_wal_insert_lsn())");
+
+            primary.SignalAgent(ProcessControl.SigTerm);
+
+            Assert.Equal(0, await primary.AgentExitAsync());
+            await archive.HasAsync([last]);
+        });
+
+    /// <summary>Holds the primary's command in the middle of a file, with more files waiting.</summary>
+    private static async Task<TestNode> HoldAsync(TestCluster cluster, GatedArchive archive)
     {
-        string archive = Directory.CreateTempSubdirectory("prt-archive-").FullName, gate = Path.Combine(archive, "closed");
-        string wait = $"while test -e {gate}; do sleep 0.1; done",
-            copy = $"test ! -f {archive}/%f && head -c {Half} %p > {archive}/%f && sleep 1 && cp %p {archive}/%f";
-        string dynamic = $$"""
-            { "ttl": 30, "loop_wait": 1, "retry_timeout": 10, "maximum_lag_on_failover": 104857600,
-              "postgresql": { "use_pg_rewind": true, "use_slots": true,
-                "parameters": { "max_connections": 50, "shared_buffers": "16MB", "wal_keep_size": "128MB", "archive_mode": "on",
-                  "archive_command": "{{wait}}; {{copy}}" },
-                "pg_hba": [ "local all all trust", "host all all 127.0.0.1/32 scram-sha-256", "host replication replicator 127.0.0.1/32 scram-sha-256" ] } }
-            """;
-        try
-        {
-            await TestCluster.RunAsync(new() { DataNodes = 2, Witness = true, Dynamic = dynamic }, async cluster =>
-            {
-                await using Writer writer = await Writer.StartAsync(cluster);
-                TestNode target = await cluster.PrimaryAsync(), old = await cluster.ReplicaAsync();
-                await writer.MoreAsync(10);
-                await cluster.SwitchOverAsync();
-                await cluster.WholeAsync();
-                Assert.Same(old, await cluster.PrimaryAsync());
-                await writer.MoreAsync(10);
-                await File.WriteAllTextAsync(gate, "");
-                string waiting = "";
-                for (int i = 0; i < 2; i++)
-                {
-                    waiting = (string)(await old.SqlAsync("SELECT pg_walfile_name(pg_switch_wal())"))!;
-                    await writer.MoreAsync(5);
-                }
-                await Wait.UntilAsync("the backlog to be told", async () => (int?)(await old.GetAsync("/patroni")).Json?["raft"]?["archive_waiting"] >= 2);
-
-                await cluster.SwitchOverAsync();
-                Assert.False(File.Exists(Path.Combine(archive, waiting)));
-                await writer.MoreAsync(10);
-
-                File.Delete(gate);
-                await cluster.WholeAsync();
-                Assert.Same(target, await cluster.PrimaryAsync());
-                Assert.True(File.Exists(Path.Combine(archive, waiting)), $"{waiting} is not archived");
-                Assert.Empty(Directory.EnumerateFiles(Path.Combine(old.DataDirectory, "pg_wal", "archive_status"), "*.ready"));
-                // The primary may be at one.
-                await Wait.UntilAsync("whole files in the archive", () => Directory.EnumerateFiles(archive, new string('?', 24))
-                    .All(static file => new FileInfo(file).Length > Half));
-                await cluster.VerifyAsync(writer);
-            });
-        }
-        finally
-        {
-            await TestCluster.RemoveAsync(archive);
-        }
+        TestNode primary = await cluster.PrimaryAsync();
+        await archive.SettleAsync();
+        archive.Close($"held-{primary.Name}");
+        string[] waiting = await GatedArchive.WriteAsync(primary, 5);
+        await Wait.UntilAsync("the command to have begun", () => archive.LengthOf(waiting[0]) > 0);
+        await Wait.UntilAsync("the backlog to be shown", async () => (int?)(await primary.GetAsync("/patroni")).Json?["raft"]?["archive_waiting"] >= 5);
+        return primary;
     }
-
-    private const int Half = 65536;
 }

@@ -1,0 +1,71 @@
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>The WAL that a lost primary had not archived reaches the archive, or the cluster reports the gap.</summary>
+public sealed class ArchiveGapTests
+{
+    private static readonly ClusterOptions TwoCopies = new() { DataNodes = 2, Witness = true, Ttl = 10, RetryTimeout = 3 };
+
+    [Fact]
+    public Task The_new_primary_archives_the_wal_of_a_lost_primary() => GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        await archive.SettleAsync();
+        archive.Close($"broken-{old.Name}");
+        // The cluster does not learn that this segment is archived, and the command would refuse it.
+        string unreported = (await GatedArchive.WriteAsync(old, 1))[0];
+        File.Copy(Path.Combine(old.DataDirectory, "pg_wal", unreported), Path.Combine(archive.Directory, unreported));
+        await archive.RecycleAsync();
+
+        old.Crash();
+        await cluster.OtherPrimaryAsync(old);
+
+        await archive.IsCompleteAsync();
+    });
+
+    [Fact]
+    public Task A_cut_file_is_a_gap_until_a_new_backup_and_blocks_no_later_wal() => GatedArchive.RunAsync(TwoCopies, restores: true, async (cluster, archive) =>
+    {
+        TestNode old = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
+        await archive.SettleAsync();
+        archive.Close($"held-{old.Name}");
+        string[] waiting = await GatedArchive.WriteAsync(old, 3);
+        await Wait.UntilAsync("the command to have begun", () => archive.LengthOf(waiting[0]) > 0);
+        await cluster.PositionsReportedAsync();
+
+        old.Crash();
+        await GatedArchive.ReportsAsync(standby, "archive.gap");
+        await archive.HasAsync([.. waiting[1..], .. await GatedArchive.WriteAsync(standby, 1)]);
+        Assert.Matches(@"patroni_raft_archive_gap_files\S* 1\n", (await standby.GetAsync("/metrics")).Body);
+        Printed listed = await cluster.CommandAsync("archive");
+        Assert.True(listed.ExitCode == 1 && listed.Output.Contains(waiting[0], StringComparison.Ordinal), listed.ToString());
+
+        Printed backup = await Product.RunProgramAsync(cluster.Root, Path.Combine(cluster.PostgresBinaries, "pg_basebackup"),
+            ["-D", "backup", "--checkpoint=fast", "--no-sync", "-d", $"host=127.0.0.1 port={standby.PostgresPort} user=replicator password=" +
+                cluster.Document["postgresql"]!["authentication"]!["replication"]!["password"]]);
+        Assert.True(backup.ExitCode == 0, backup.ToString());
+        await GatedArchive.ReportsAsync(standby, "archive.gap", false);
+        Assert.Equal(4096, archive.LengthOf(waiting[0]));
+    });
+
+    /// <summary>Without slots, the standby removes the unarchived segments.</summary>
+    [Fact]
+    public Task A_returning_primary_closes_the_gap_after_its_rewind() => GatedArchive.RunAsync(TwoCopies, restores: false, async (cluster, archive) =>
+    {
+        TestNode old = await cluster.PrimaryAsync(), standby = await cluster.ReplicaAsync();
+        await archive.SettleAsync();
+        archive.Close($"broken-{old.Name}");
+        await archive.RecycleAsync();
+        old.Crash();
+        await GatedArchive.ReportsAsync(standby, "archive.gap");
+
+        old.Start();
+        await cluster.WholeAsync();
+        archive.Open($"broken-{old.Name}");
+
+        await archive.IsCompleteAsync();
+        await GatedArchive.ReportsAsync(standby, "archive.gap", false);
+    }, static (dynamic, _) => dynamic["postgresql"]!["use_slots"] = false);
+}

@@ -1,0 +1,106 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Cluster;
+
+/// <summary>WAL that is only in the archive is fetched however long that takes, unless an operator accepts its loss.</summary>
+public sealed class SlowRestoreTests
+{
+    private static readonly ClusterOptions ThreeCopies = new() { Ttl = 10, RetryTimeout = 3 };
+
+    [Fact]
+    public Task Standbys_fetch_the_archived_wal_and_one_is_elected() => GatedArchive.RunAsync(ThreeCopies, restores: true, async (cluster, archive) =>
+    {
+        TestNode old = await LoseAfterArchivingAsync(cluster, archive, "restore-slow");
+
+        await cluster.OtherPrimaryAsync(old);
+
+        Assert.Equal(300L, await (await cluster.PrimaryAsync()).SqlAsync("SELECT count(*) FROM rows"));
+    });
+
+    [Fact]
+    public Task A_hung_archive_is_skipped_only_when_the_operator_accepts_the_loss() => GatedArchive.RunAsync(
+        ThreeCopies with { DataNodes = 2, Witness = true }, restores: true, async (cluster, archive) =>
+        {
+            await cluster.ConfigureAsync("""{"maximum_lag_on_failover": 1000000000}""");
+            TestNode standby = await cluster.ReplicaAsync();
+            await LoseAfterArchivingAsync(cluster, archive, "restore-held");
+
+            await cluster.LeaderlessAsync($"failover --candidate {standby.Name} --accept-data-loss");
+            await cluster.CommandAsync("failover", "--candidate", standby.Name, "--accept-data-loss", "--force");
+
+            Assert.Same(standby, await cluster.PrimaryAsync());
+            Assert.Equal(0L, await standby.SqlAsync("SELECT count(*) FROM rows"));
+        });
+
+    [Fact]
+    public Task A_switchover_restarts_no_standby_while_restore_command_hangs() => GatedArchive.RunAsync(
+        ClusterOptions.Calm, restores: true, async (cluster, archive) =>
+        {
+            await archive.SettleAsync();
+            TestNode old = await cluster.PrimaryAsync();
+            int[] Postmasters() => [.. cluster.DataNodes.Where(node => node != old).Select(static node => node.PostmasterId())];
+            int[] before = Postmasters();
+            archive.Close("restore-held");
+
+            await cluster.SwitchOverAsync();
+            await cluster.WholeAsync();
+
+            Assert.Equal(before, Postmasters());
+            foreach (TestNode node in cluster.DataNodes)
+                await Wait.UntilAsync($"restore_command on {node.Name}", async () => archive.RestoreCommand.Equals(await node.TrySqlAsync("SHOW restore_command")));
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public Task A_standby_cluster_is_promoted_with_all_archived_wal_unless_the_loss_is_accepted(bool acceptsLoss) => GatedArchive.RunAsync(
+        ClusterOptions.Calm with { DataNodes = 1 }, restores: false, async (first, archive) =>
+        {
+            JsonObject section = SecondSite.Behind(first);
+            await using var second = new TestCluster(SecondSite.Options(section, nodes: 1));
+            await second.RunAsync(async () =>
+            {
+                second.StartAll();
+                TestNode leader = await second.StandbyLeaderAsync(), remote = await first.PrimaryAsync();
+                await second.ConfigureAsync($$"""{"ttl": 12, "standby_cluster": {"host": null, "port": null, "restore_command": "{{archive.RestoreCommand}}"} }""");
+                await Wait.UntilAsync("streaming to end", async () => await leader.TrySqlAsync("SHOW primary_conninfo") is ""
+                    && await remote.TrySqlAsync("SELECT count(*) FROM pg_stat_replication") is 0L);
+                archive.Close("restore-slow");
+                archive.Close("restore-held");
+                await archive.HasAsync(await GatedArchive.WriteAsync(remote, 2));
+                remote.Crash();
+
+                Task<Printed> promotion = second.CommandAsync("promote-cluster", SecondSite.Scope, "--force");
+                if (acceptsLoss)
+                {
+                    await second.LeaderlessAsync("--accept-data-loss");
+                    await second.CommandAsync("failover", "--candidate", leader.Name, "--accept-data-loss", "--force");
+                }
+                else archive.Open("restore-held");
+
+                Assert.True((await promotion).ExitCode == 0, (await promotion).ToString());
+                if (!acceptsLoss) Assert.Equal(200L, await leader.SqlAsync("SELECT count(*) FROM rows"));
+            });
+        });
+
+    /// <summary>Stops the standbys, archives three segments, loses the primary, and lets the standbys start behind a gate.</summary>
+    private static async Task<TestNode> LoseAfterArchivingAsync(TestCluster cluster, GatedArchive archive, string gate)
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        TestNode[] standbys = [.. cluster.DataNodes.Where(node => node != old)];
+        await old.SqlAsync("CHECKPOINT");
+        await cluster.CaughtUpAsync();
+        foreach (TestNode standby in standbys) Assert.Equal(0, (await cluster.CommandAsync("fence", standby.Name, "--force")).ExitCode);
+        await archive.HasAsync(await GatedArchive.WriteAsync(old, 3));
+        string end = await old.SqlAsync<string>("SELECT pg_current_wal_lsn()::text");
+        await Wait.UntilAsync("the lease to have the last position", async () =>
+            await old.SqlAsync($"SELECT '{(await cluster.StateAsync())["lifecycle"]!["lease"]!["last_lsn"]}'::pg_lsn >= '{end}'") is true);
+        archive.Close(gate);
+        old.Crash();
+        foreach (TestNode standby in standbys)
+            await Wait.UntilAsync($"{standby.Name} to be unfenced", async () => (await cluster.CommandAsync("unfence", standby.Name)).ExitCode == 0);
+        return old;
+    }
+}
