@@ -56,6 +56,7 @@ nav:
       - membership.md
       - upgrades.md
       - backup.md
+      - wal-archive.md
       - point-in-time-recovery.md
       - standby-cluster.md
       - slots.md
@@ -72,6 +73,7 @@ nav:
       - metrics.md
       - events.md
       - problems.md
+      - time-limits.md
       - lifecycle.md
       - files.md
       - compatibility.md
