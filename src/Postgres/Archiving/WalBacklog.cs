@@ -15,7 +15,7 @@ namespace Patroni.Raft.Postgres.Archiving;
 public sealed class WalBacklog(PostgresSettings settings, ulong system, int segmentBytes)
 {
     /// <summary>The directory of the links. pg_rewind copies no path that contains <c>/pgsql_tmp</c> from its source.</summary>
-    internal const string Links = "pg_wal/pgsql_tmp.unarchived-wal";
+    internal const string LinksName = "pgsql_tmp.unarchived-wal", Links = $"pg_wal/{LinksName}";
 
     private const long ReserveBytes = 256L << 20;
     private const int KnownRanges = 64;

@@ -220,7 +220,7 @@ public static partial class AttachedDirectories
             string name = Path.GetFileName(entry);
             bool known = Directory.Exists(entry)
                 // WAL-G and WAL-E keep prefetched segments and their record of uploads beside the WAL.
-                ? name is "archive_status" or "summaries" or ".wal-g" or "walg_data" or ".wal-e"
+                ? name is "archive_status" or "summaries" or ".wal-g" or "walg_data" or ".wal-e" or Archiving.WalBacklog.LinksName
                 : WalName().IsMatch(name) || name is FailedDirectories.MarkName or ProbeName;
             if (!known)
                 throw new IOException(
