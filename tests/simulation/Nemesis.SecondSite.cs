@@ -90,6 +90,8 @@ internal sealed partial class Nemesis
         {
             Say($"the remote site is set up anew from {source.Name}");
             remote.SetUpAnew(source);
+            // An init system has started the demoted primary again. The token is refused, so the operator promotes without it.
+            if (token.IsExceededBy(remote.Wal.Timeline, remote.Wal.End)) return true;
         }
         return remote.Wal.Timeline >= token.Timeline && remote.Wal.End > token.ShutdownLsn && !token.IsExceededBy(remote.Wal.Timeline, remote.Wal.End);
     }
