@@ -287,7 +287,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         if (status is { InRecovery: true, Receiver: not { IsStreaming: true } }
             && (replayTimeline.Exact(status, DataDirectory.NewestWal(instance.Settings.DataDir))
                 ?? await instance.Commands.ReadReplayTimelineAsync(StatusLimit, cancellation)) is { } exact)
-            status = status with { Timeline = exact };
+            replayTimeline.Confirm(status = status with { Timeline = exact });
         directory.Learn(status);
         ImmutableArray<TimelineFork> history = directory.History(status.Timeline);
         replayTimeline.Observe(status, history);

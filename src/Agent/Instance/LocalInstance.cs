@@ -108,7 +108,8 @@ public sealed class LocalInstance : IAsyncDisposable
     {
         // As in Patroni: PostgreSQL and everybody's scripts are started with it.
         Environment.SetEnvironmentVariable(KerberosVariable, settings.Superuser.Options.GetValueOrDefault("krbsrvname") ?? GivenKerberosService);
-        return new(settings, new(settings), new(settings, before), new(settings));
+        var reader = new StatusReader(settings, before);
+        return new(settings, new(settings), reader, new(settings, reader));
     }
 
     private sealed record Parts(PostgresSettings Settings, ServerConfiguration Configuration, StatusReader Reader, InstanceCommands Commands);

@@ -36,7 +36,7 @@ public sealed partial class NamesKeeper(LocalInstance instance, Action<NamesSet>
             NamesInstalled result;
             try
             {
-                result = await new NamesInstaller(instance.Settings, instance.Controller).InstallAsync(order.Names, mine.Token);
+                result = await new NamesInstaller(instance.Settings, instance.Controller, instance.Reader).InstallAsync(order.Names, mine.Token);
             }
             catch (Exception error) when (error is not OutOfMemoryException)
             {

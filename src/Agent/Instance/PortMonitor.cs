@@ -1,6 +1,7 @@
 using System.Net;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -27,6 +28,8 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     private volatile Result latest = new(0, PortProbe.None);
     private volatile Order? order;
     private Task running = Task.CompletedTask;
+    private Task<bool>? login;
+    private bool wasLoginBroken;
     private long answers;
     private int series;
 
@@ -77,13 +80,16 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         (long Ticks, long Faults)? before = isLocal ? Work() : null;
         Task<PortAnswer[]> attempts = Task.WhenAll(endpoints.Select(endpoint => AttemptAsync(endpoint, isLocal)));
         await ((Task)attempts.WaitAsync(Silence, ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        (long Ticks, long Faults)? after = isLocal ? Work() : null;
+        // The postmaster has forked, and the new backend may only be slow to start.
+        if (after?.Ticks == before?.Ticks && after?.Faults != before?.Faults)
+            await ((Task)attempts.WaitAsync(QueryTimeout.SlowLogin - Silence, ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Interlocked.Read(ref answers) != counted)
             return new(now.Target.Epoch, isLocal && await IsLoginBrokenAsync() ? PortAnswer.Failed : PortAnswer.Answered);
         if (attempts.IsCompletedSuccessfully && await attempts is var results && !results.Contains(PortAnswer.Silent))
             return new(now.Target.Epoch, results.Contains(PortAnswer.Failed) ? PortAnswer.Failed : PortAnswer.Refused);
         // A storm of connections can crowd the probe out of the queue while the postmaster works through it.
         // Processor time alone proves nothing: a postmaster without file descriptors retries accept() for ever.
-        (long Ticks, long Faults)? after = isLocal ? Work() : null;
         return after?.Ticks != before?.Ticks && after?.Faults != before?.Faults
             ? new(now.Target.Epoch, PortAnswer.Answered) { IsBusy = true }
             : new(now.Target.Epoch, PortAnswer.Silent);
@@ -93,7 +99,11 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     private async Task<bool> IsLoginBrokenAsync()
     {
         if (BootClock.NowMs - loggedInMs < LoginIntervalMs) return false;
-        if (await PortKnock.IsLoginBrokenAsync(instance.Settings, ending)) return true;
+        // A slow login must not hold up the probes.
+        login ??= Task.Run(() => PortKnock.IsLoginBrokenAsync(instance.Settings, ending));
+        if (await Task.WhenAny(login, Task.Delay(Silence)) != login) return wasLoginBroken;
+        (wasLoginBroken, login) = (login is { IsCompletedSuccessfully: true, Result: true }, null);
+        if (wasLoginBroken) return true;
         loggedInMs = BootClock.NowMs;
         return false;
     }

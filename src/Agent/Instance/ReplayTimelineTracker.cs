@@ -28,6 +28,9 @@ internal sealed class ReplayTimelineTracker
         if (started == streamed.Started && timeline == streamed.Timeline && replayed > before && replayed > fork.SwitchLsn) reached = streamed;
     }
 
+    /// <summary>Remembers an answer with the exact timeline, so that the next look needs no login.</summary>
+    public void Confirm(InstanceStatus status) => reached = (status.PostmasterStartTime, status.Timeline, status.ReplayLsn ?? default);
+
     /// <summary>The exact timeline; null when PostgreSQL must be asked.</summary>
     /// <param name="status">The answer of a standby.</param>
     /// <param name="newest">The highest timeline of any file in pg_wal, listed after the answer. Replay cannot be on a higher one.</param>

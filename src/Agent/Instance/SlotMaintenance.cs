@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
 
@@ -10,7 +11,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// <summary>Carries out, beside the loop, what <see cref="SlotPlan"/> says of the node's replication slots.</summary>
 public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<SlotMaintenance> logger)
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10), FeedLimit = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
     private const long FirstPauseMs = 1000;
     private const int MostFailures = 4;
     private int busy, failures;
@@ -47,7 +48,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     public async Task<string?> DropAsync(string name, CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(Limit);
+        limit.CancelAfter(QueryTimeout.Login + Limit);
         SlotChanges changes = await CarryOutAsync([new(name, SlotOwner.Unknown, SlotStep.Drop, SlotRule.Operator)], limit.Token);
         if (changes.Done.IsEmpty) return changes.Problems.FirstOrDefault() ?? $"slot {name} is in use or no longer "
             + "exists; check with 'patroni-raft slots'";
@@ -84,7 +85,8 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     {
         try
         {
-            using var limit = new CancellationTokenSource(KeepsFeeds ? FeedLimit : Limit);
+            // A cancelled logical slot would begin its decoding again. Freeing a physical slot takes a second login.
+            using var limit = new CancellationTokenSource(KeepsFeeds ? Timeout.InfiniteTimeSpan : (2 * QueryTimeout.Login) + Limit);
             SlotChanges changes = await CarryOutAsync(duties, limit.Token);
             foreach (SlotDuty duty in changes.Done)
             {

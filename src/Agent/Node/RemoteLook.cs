@@ -11,7 +11,7 @@ namespace Patroni.Raft.Agent.Node;
 /// <summary>The other site, as a standby leader that does not stream finds it.</summary>
 internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, InstanceLooks looks, ILogger log)
 {
-    private static readonly TimeSpan RemoteLimit = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan RemoteLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan RemotePause = TimeSpan.FromSeconds(2);
     private readonly Lock remoteAsked = new();
     private Task<RemoteAnswer>? remoteAnswer;

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Agent.Poolers;
@@ -162,7 +163,7 @@ public sealed class PgBouncer(PostgresAddress address, Credentials user, string 
             return new(failure == SocketError.ConnectionRefused ? PgBouncerOutcome.Absent : PgBouncerOutcome.Unreachable,
                 $"cannot connect to {address}: {ErrorText.Of(failure)}");
         List<KeyValuePair<string, string>> conninfo = Conninfo.Pairs(address, user, Console, null, int.MaxValue);
-        conninfo.Add(new("connect_timeout", "2"));
+        conninfo.Add(new("connect_timeout", $"{QueryTimeout.LoginSeconds}"));
         ToolResult result = await Psql.RunAsync(psql,
         [
             "-X", "-w", "-A", "-F", "\t", "-P", "footer=off", "-v", $"ON_ERROR_STOP={(stopsAtError ? 1 : 0)}", "-d", Conninfo.Format(conninfo),

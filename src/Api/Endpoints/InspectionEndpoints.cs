@@ -15,7 +15,7 @@ namespace Patroni.Raft.Api.Endpoints;
 internal static class InspectionEndpoints
 {
     private const int MostProbes = 300;
-    private static readonly TimeSpan CheckLimit = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan CheckLimit = TimeSpan.FromSeconds(45);
 
     public static async Task Post(HttpContext context, ApiContext api)
     {

@@ -22,7 +22,7 @@ internal sealed record Inspected(InspectionResponse? Report, string Failure, int
 internal sealed class Inspector(ApiClient api, JoinToken? token = null, string claim = "")
 {
     private const int LongestQuote = 400;
-    private static readonly TimeSpan ShortLimit = TimeSpan.FromSeconds(15), FullLimit = TimeSpan.FromSeconds(35);
+    private static readonly TimeSpan ShortLimit = TimeSpan.FromSeconds(15), FullLimit = TimeSpan.FromSeconds(60);
     private JoinChannel? channel;
 
     public async Task<Inspected> InspectAsync(Uri node, InspectionRequest request, CancellationToken cancellation)

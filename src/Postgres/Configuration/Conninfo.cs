@@ -1,4 +1,5 @@
 using System.Text;
+using Patroni.Raft.Postgres.Logins;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -71,7 +72,8 @@ public static class Conninfo
     {
         List<KeyValuePair<string, string>> pairs = Pairs(address, user, database, passFile, majorVersion);
         AddMissing(pairs,
-            [("connect_timeout", "10"), ("keepalives_idle", "10"), ("keepalives_interval", "5"), ("keepalives_count", "3"), ("tcp_user_timeout", "30000")]);
+            [("connect_timeout", $"{QueryTimeout.LoginSeconds}"),
+                ("keepalives_idle", "10"), ("keepalives_interval", "5"), ("keepalives_count", "3"), ("tcp_user_timeout", "30000")]);
         return pairs;
     }
 

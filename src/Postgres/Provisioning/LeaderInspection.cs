@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text;
 using Npgsql;
 using Npgsql.Replication;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Values;
 
@@ -40,21 +41,21 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         ulong system;
         bool recovery;
         TimelineId checkpoint, current;
-        await using (NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout))
+        await using (NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token))
         {
-            await reader.ReadAsync(timeout);
+            await reader.ReadAsync(timeout.Token);
             system = unchecked((ulong)long.Parse(reader.GetString(0), CultureInfo.InvariantCulture));
             recovery = reader.GetBoolean(1);
             checkpoint = new((uint)reader.GetInt32(2));
             current = recovery ? checkpoint : new(uint.Parse(reader.GetString(3), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture));
         }
-        (string[] missing, string? advice) = await MissingPrivilegesAsync(connection, timeout);
+        (string[] missing, string? advice) = await MissingPrivilegesAsync(connection, timeout.Token);
         TimelineHistory? history = new(current, []);
         if (current.Value > 1)
         {
             if (missing.Contains("pg_catalog.pg_read_binary_file(text)")) return (null, advice);
             await using NpgsqlCommand read = new($"SELECT pg_catalog.pg_read_binary_file('pg_wal/{TimelineHistory.FileName(current)}')", connection);
-            byte[] content = (byte[])(await read.ExecuteScalarAsync(timeout))!;
+            byte[] content = (byte[])(await read.ExecuteScalarAsync(timeout.Token))!;
             history = TimelineHistory.Parse(current, Encoding.UTF8.GetString(content));
             if (history is null) return (null, $"{TimelineHistory.FileName(current)} on {address} is not a valid timeline history file");
         }
@@ -88,7 +89,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
     {
         await using LocalServer server = LocalServer.At(address, replication, "", null);
         await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
-        return ((ulong?)ulong.Parse((await connection.IdentifySystem(timeout)).SystemId, CultureInfo.InvariantCulture), (string?)null);
+        return ((ulong?)ulong.Parse((await connection.IdentifySystem(timeout.Token)).SystemId, CultureInfo.InvariantCulture), (string?)null);
     });
 
     /// <summary>Where a server keeps its tablespaces; none when it does not say.</summary>
@@ -100,20 +101,19 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new(
                 "SELECT l FROM (SELECT pg_catalog.pg_tablespace_location(oid) AS l FROM pg_catalog.pg_tablespace) t WHERE l <> ''", connection);
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
             List<string> found = [];
-            while (await reader.ReadAsync(timeout)) found.Add(reader.GetString(0));
+            while (await reader.ReadAsync(timeout.Token)) found.Add(reader.GetString(0));
             return ((List<string>?)found, (string?)null);
         })).Answer is { } locations ? [.. locations] : [];
 
     internal static async Task<(T? Answer, string? Error)> AskAsync<T>(
-        PostgresAddress address, TimeSpan limit, CancellationToken cancellation, Func<CancellationToken, Task<(T?, string?)>> ask)
+        PostgresAddress address, TimeSpan limit, CancellationToken cancellation, Func<QueryTimeout, Task<(T?, string?)>> ask)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         try
         {
-            return await ask(timeout.Token);
+            return await ask(timeout);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {

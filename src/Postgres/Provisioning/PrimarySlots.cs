@@ -38,9 +38,9 @@ public static class PrimarySlots
               {(connection.PostgreSqlVersion.Major >= FeedCopies.CopyingMajor ? "synced" : "false")}
             FROM pg_catalog.pg_replication_slots WHERE {Primary} AND restart_lsn IS NOT NULL AND (slot_name::text, plugin::text, database::text) IN ({wanted})
             """, connection);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
         List<SlotFile> found = [];
-        while (await reader.ReadAsync(timeout))
+        while (await reader.ReadAsync(timeout.Token))
         {
             SlotFile slot = new(reader.GetString(0), Lsn.Parse(reader.GetString(1)), (byte[])reader[2]);
             if (reader.GetBoolean(3) && !SlotState.TryClearSynced(slot.State))
@@ -68,9 +68,9 @@ public static class PrimarySlots
             SELECT slot_name::text, catalog_xmin::text, coalesce(confirmed_flush_lsn, '0/0')::text FROM pg_catalog.pg_replication_slots
             WHERE {(isRelay ? "NOT " : "")}{Primary} AND catalog_xmin IS NOT NULL AND slot_name IN ({string.Join(", ", names.Select(Users.Literal))})
             """, connection);
-        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
+        await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
         var found = ImmutableSortedDictionary.CreateBuilder<string, CatalogHorizon>(StringComparer.Ordinal);
-        while (await reader.ReadAsync(timeout))
+        while (await reader.ReadAsync(timeout.Token))
             found[reader.GetString(0)] = new(uint.Parse(reader.GetString(1), CultureInfo.InvariantCulture), Lsn.Parse(reader.GetString(2)));
         return ((ImmutableSortedDictionary<string, CatalogHorizon>?)found.ToImmutable(), (string?)null);
     });

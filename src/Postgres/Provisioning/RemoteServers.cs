@@ -89,8 +89,8 @@ public static class RemoteServers
                 throw;
             }
             await using PhysicalReplicationConnection connection = opened;
-            ReplicationSystemIdentification system = await connection.IdentifySystem(timeout);
-            bool isReadOnly = await connection.Show("transaction_read_only", timeout) == "on";
+            ReplicationSystemIdentification system = await connection.IdentifySystem(timeout.Token);
+            bool isReadOnly = await connection.Show("transaction_read_only", timeout.Token) == "on";
             return ((RemoteStatus?)new(address, ulong.Parse(system.SystemId, CultureInfo.InvariantCulture), new(system.Timeline), new((ulong)system.XLogPos),
                 !isReadOnly), (string?)null);
         });

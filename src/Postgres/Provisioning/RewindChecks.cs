@@ -41,9 +41,9 @@ internal static class RewindChecks
             await using LocalServer server = LocalServer.ForRewind(leader, settings, ListingLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new(Listing, connection);
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout);
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
             Dictionary<string, SourceFile> files = [];
-            while (await reader.ReadAsync(timeout)) files[Encoding.UTF8.GetString((byte[])reader[0])] = new(reader.GetInt64(1), reader.GetString(2));
+            while (await reader.ReadAsync(timeout.Token)) files[Encoding.UTF8.GetString((byte[])reader[0])] = new(reader.GetInt64(1), reader.GetString(2));
             return ((Dictionary<string, SourceFile>?)files, (string?)null);
         });
         if (source is null) return ($"the leader's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory", 0);

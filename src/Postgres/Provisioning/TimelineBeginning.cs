@@ -76,7 +76,7 @@ public sealed record TimelineBeginning(Incarnation Incarnation, TimelineId Timel
             await using NpgsqlCommand command = new(
                 string.Create(CultureInfo.InvariantCulture, $"SELECT pg_catalog.pg_read_binary_file('pg_wal/{Segment}', {Offset}, {Wal.Length}, true)"),
                 connection);
-            return (await command.ExecuteScalarAsync(timeout) as byte[], null);
+            return (await command.ExecuteScalarAsync(timeout.Token) as byte[], null);
         });
         return theirs is null || theirs.Length != Wal.Length ? null : !Wal.AsSpan().SequenceEqual(theirs);
     }

@@ -15,7 +15,6 @@ public sealed record SqlLogin(string Host, int Port, string? User, string? Passw
 /// <summary>An interactive user's connection: any SQL, results as the server's text.</summary>
 public sealed class SqlClient : IAsyncDisposable
 {
-    private const int ConnectSeconds = 5;
 
     private readonly NpgsqlDataSource source;
     private readonly NpgsqlConnection connection;
@@ -104,7 +103,7 @@ public sealed class SqlClient : IAsyncDisposable
             Username = user,
             Database = login.Database ?? Variable("PGDATABASE") ?? user,
             ApplicationName = Variable("PGAPPNAME") ?? "Patroni ctl",
-            Timeout = ConnectSeconds,
+            Timeout = QueryTimeout.LoginSeconds,
             CommandTimeout = 0,
             Pooling = false,
             SslMode = Enum.TryParse(Variable("PGSSLMODE")?.Replace("-", "", StringComparison.Ordinal), ignoreCase: true, out SslMode mode)

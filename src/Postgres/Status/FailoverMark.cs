@@ -1,5 +1,6 @@
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
@@ -37,7 +38,7 @@ internal static class FailoverMark
                 Arguments = ["-X", "-w", "-d", Conninfo.Format(conninfo), "-c", Command(duty.Name)],
                 WorkingDirectory = "/",
                 Environment = new Dictionary<string, string>(Tool.CLocale) { ["PGOPTIONS"] = SessionOptions.OfSuperuser(settings.DataDir) },
-            }, Limit, cancellation: cancellation);
+            }, QueryTimeout.Login + Limit, cancellation: cancellation);
             while (await Task.WhenAny(change, Task.Delay(500, cancellation)) != change)
                 await Slots.ExecuteAsync(connection, Slots.Disconnect(duty.Name), cancellation);
             ToolResult result = await change;

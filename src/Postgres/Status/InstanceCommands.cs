@@ -5,6 +5,7 @@ using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -20,7 +21,9 @@ public readonly record struct CommandResult(string? Error)
 }
 
 /// <summary>Commands that need a connection of their own, because they take long or must not disturb the status connection.</summary>
-public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfiguration, IAsyncDisposable
+/// <param name="settings">The instance.</param>
+/// <param name="statusReader">Answers the waits of a failover while their login is slow; null for none.</param>
+public sealed class InstanceCommands(PostgresSettings settings, StatusReader? statusReader = null) : IRunningConfiguration, IAsyncDisposable
 {
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(2);
     private static readonly TimeSpan ReconnectPause = TimeSpan.FromMilliseconds(20);
@@ -49,11 +52,10 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     /// </summary>
     public async Task<SecretsRenewal?> RenewSecretsAsync(TimeSpan limit, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         try
         {
-            await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             return await Users.RenewAsync(connection, settings, timeout.Token);
         }
         catch (Exception e) when (IsExpected(e))
@@ -68,11 +70,10 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     {
         Dictionary<string, string> values = [];
         if (names.Count == 0) return values;
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         try
         {
-            await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new(
                 $"SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE name IN ({string.Join(", ", names.Select(static name => $"'{name.ToLowerInvariant()}'"))})", connection);
             await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
@@ -88,13 +89,11 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     /// <inheritdoc/>
     public async Task<string?> ReadLoadableRulesAsync(TimeSpan limit, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
         try
         {
             return await server.ScalarAsync(
                 $"SELECT pg_catalog.current_setting('hba_file') FROM pg_catalog.pg_hba_file_rules h HAVING count(*) > 0 AND NOT bool_or({StatusSession.IsUnreadable})",
-                timeout.Token) is { Length: > 0 } path ? path : null;
+                cancellation, limit) is { Length: > 0 } path ? path : null;
         }
         catch (Exception e) when (IsExpected(e))
         {
@@ -111,11 +110,10 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     /// <param name="cancellation">Ends the wait.</param>
     public async Task<IReadOnlyCollection<int>> ReadConsumersAsync(IReadOnlyCollection<string>? slots, TimeSpan limit, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         try
         {
-            await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new("""
                 SELECT pid FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walsender' AND datid IS NOT NULL
                 AND ($1 = '*' OR NOT EXISTS (
@@ -163,7 +161,9 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
         {
             try
             {
-                if (await PollPromotionAsync(begin, limit, cancellation) is { } outcome) return outcome;
+                PromotionOutcome? outcome = await statusReader.ShortenAsync(token => PollPromotionAsync(begin, limit, token),
+                    static status => !status.InRecovery, status => OutcomeOf(status.Timeline, begin), cancellation);
+                if (outcome is not null) return outcome;
             }
             catch (Exception e) when (IsExpected(e))
             {
@@ -219,16 +219,18 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
 
     /// <summary>
     /// The timeline that a standby really replays, exactly (IDENTIFY_SYSTEM): <see cref="InstanceStatus.Timeline"/> is only a lower bound
-    /// while nothing is streamed. Uses a WAL sender for a moment. Null when it cannot be asked.
+    /// while nothing is streamed. Uses a WAL sender for a moment. Null when it cannot be asked, or is promoted meanwhile.
     /// </summary>
-    public async Task<TimelineId?> ReadReplayTimelineAsync(TimeSpan limit, CancellationToken cancellation)
+    public Task<TimelineId?> ReadReplayTimelineAsync(TimeSpan limit, CancellationToken cancellation) =>
+        statusReader.ShortenAsync(token => IdentifyAsync(limit, token), static status => !status.InRecovery, static _ => null, cancellation);
+
+    private async Task<TimelineId?> IdentifyAsync(TimeSpan limit, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         try
         {
             // A logical connection names a database, so that the rules of pg_hba.conf for the superuser cover it; nothing is decoded.
-            await using var connection = await server.OpenReplicationAsync<LogicalReplicationConnection>(timeout.Token);
+            await using var connection = await server.OpenReplicationAsync<LogicalReplicationConnection>(timeout);
             return new(checked((uint)(await connection.IdentifySystem(timeout.Token)).Timeline));
         }
         catch (Exception e) when (IsExpected(e))
@@ -245,14 +247,17 @@ public sealed class InstanceCommands(PostgresSettings settings) : IRunningConfig
     /// <param name="limit">Longest time to wait.</param>
     /// <param name="end">Ends such a WAL receiver by its process id.</param>
     /// <param name="cancellation">Ends the wait.</param>
-    public async Task<string?> WaitDetachedAsync(TimeSpan limit, Action<int> end, CancellationToken cancellation)
+    public Task<string?> WaitDetachedAsync(TimeSpan limit, Action<int> end, CancellationToken cancellation) =>
+        statusReader.ShortenAsync(token => PollDetachedAsync(limit, end, token),
+            static status => status is { PrimaryConninfo: "", Receiver: null }, static _ => null, cancellation);
+
+    private async Task<string?> PollDetachedAsync(TimeSpan limit, Action<int> end, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
+        using QueryTimeout timeout = new(limit, cancellation);
         string last = "PostgreSQL does not respond";
         try
         {
-            await using NpgsqlConnection connection = await server.OpenAsync(timeout.Token);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new("""
                 SELECT CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN ''
                   WHEN pg_catalog.current_setting('primary_conninfo') <> '' THEN 'PostgreSQL has not loaded its new configuration'

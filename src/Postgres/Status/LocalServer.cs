@@ -1,15 +1,19 @@
 using System.Globalization;
+using System.Net;
 using System.Runtime.CompilerServices;
 using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.StateMachine.Observations;
 
 namespace Patroni.Raft.Postgres.Status;
 
 /// <summary>How to connect to a server as a client: to the local one as superuser, or to another.</summary>
 public sealed class LocalServer : IAsyncDisposable
 {
+    private static readonly TimeSpan HostCheckAfter = TimeSpan.FromSeconds(1), HostLimit = TimeSpan.FromSeconds(2);
+
     // Asked at every connection: at first there may be no data directory, and a server that was started again may listen elsewhere, or be of another version.
     private readonly Func<PostgresAddress> address;
     private readonly Func<string> ofSession;
@@ -84,7 +88,7 @@ public sealed class LocalServer : IAsyncDisposable
             ApplicationName = "Patroni.Raft",
             // One connection of ours, opened and dropped when we say so: a pool would keep broken ones and hide reconnects.
             Pooling = false,
-            Timeout = 2,
+            Timeout = QueryTimeout.LoginSeconds,
             CommandTimeout = 0,
             // A cancelled command drops the connection at once instead of waiting for the server's answer to a cancel request.
             CancellationTimeout = -1,
@@ -108,6 +112,24 @@ public sealed class LocalServer : IAsyncDisposable
     public ValueTask<NpgsqlConnection> OpenAsync(CancellationToken cancellation) =>
         new(LoginAsync((text, configureTls) => LibpqLogin.ConnectAsync(Source(text), configureTls, cancellation), cancellation));
 
+    /// <summary>Opens a connection, and then starts the limit of its queries.</summary>
+    [OverloadResolutionPriority(-1)]
+    internal async Task<NpgsqlConnection> OpenAsync(QueryTimeout timeout)
+    {
+        NpgsqlConnection connection = await OpenAsync(timeout.Token);
+        timeout.Start();
+        return connection;
+    }
+
+    /// <inheritdoc cref="OpenAsync(QueryTimeout)"/>
+    [OverloadResolutionPriority(-1)]
+    internal async Task<T> OpenReplicationAsync<T>(QueryTimeout timeout) where T : ReplicationConnection, new()
+    {
+        T connection = await OpenReplicationAsync<T>(timeout.Token);
+        timeout.Start();
+        return connection;
+    }
+
     /// <summary>Opens a physical or logical replication connection; the caller disposes it.</summary>
     internal Task<T> OpenReplicationAsync<T>(CancellationToken cancellation) where T : ReplicationConnection, new() =>
         LoginAsync(async (text, configureTls) =>
@@ -126,11 +148,33 @@ public sealed class LocalServer : IAsyncDisposable
             }
         }, cancellation);
 
-    private Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation)
+    private async Task<T> LoginAsync<T>(LibpqLogin.Attempt<T> attempt, CancellationToken cancellation) where T : IAsyncDisposable
     {
         (PostgresAddress server, string session) = (address(), ofSession());
-        return PasswordChoice.LoginAsync(server, user,
+        Task<T> login = PasswordChoice.LoginAsync(server, user,
             password => HostLookup.LoginAsync(Describe(server, user with { Password = password }, database, session), user.Options, attempt, cancellation));
+        try
+        {
+            await ((Task)login.WaitAsync(HostCheckAfter, cancellation)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Npgsql has one limit for the connection and the login, but a lost host should not cost the time of a slow login.
+            if (!login.IsCompleted && await Task.WhenAny(login, IsSilentAsync(server, cancellation)) is Task<bool> silent && await silent)
+                throw new NpgsqlException("The host does not answer", new TimeoutException());
+            return await login.WaitAsync(cancellation);
+        }
+        catch
+        {
+            _ = login.ContinueWith(static late => late.Result.DisposeAsync().AsTask(),
+                CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion, TaskScheduler.Default);
+            throw;
+        }
+    }
+
+    private static async Task<bool> IsSilentAsync(PostgresAddress server, CancellationToken cancellation)
+    {
+        // With several addresses, Npgsql needs its time to try one after the other.
+        bool isSilent = await PortKnock.ResolveAsync(server, cancellation) is [IPEndPoint host]
+            && await PortKnock.TryAsync(host, awaitsBackend: false, HostLimit, cancellation) == PortAnswer.Silent;
+        return isSilent && !cancellation.IsCancellationRequested;
     }
 
     /// <summary>
@@ -141,12 +185,10 @@ public sealed class LocalServer : IAsyncDisposable
     internal async Task ChoosePasswordAsync(bool replicates, CancellationToken cancellation)
     {
         if (user.SecondPassword is null) return;
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(TimeSpan.FromSeconds(5));
         try
         {
             await using IAsyncDisposable connection =
-                replicates ? await OpenReplicationAsync<PhysicalReplicationConnection>(limit.Token) : await OpenAsync(limit.Token);
+                replicates ? await OpenReplicationAsync<PhysicalReplicationConnection>(cancellation) : await OpenAsync(cancellation);
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error))
         {
@@ -171,11 +213,12 @@ public sealed class LocalServer : IAsyncDisposable
     }
 
     /// <summary>Runs one statement on a connection of its own and returns the first column of the first row as text; null when there is none.</summary>
-    public async Task<string?> ScalarAsync(string sql, CancellationToken cancellation)
+    public async Task<string?> ScalarAsync(string sql, CancellationToken cancellation, TimeSpan? limit = null)
     {
-        await using NpgsqlConnection connection = await OpenAsync(cancellation);
+        using QueryTimeout timeout = new(limit ?? Timeout.InfiniteTimeSpan, cancellation);
+        await using NpgsqlConnection connection = await OpenAsync(timeout);
         await using NpgsqlCommand command = new(sql, connection);
-        return Convert.ToString(await command.ExecuteScalarAsync(cancellation), CultureInfo.InvariantCulture);
+        return Convert.ToString(await command.ExecuteScalarAsync(timeout.Token), CultureInfo.InvariantCulture);
     }
 
     /// <summary>

@@ -10,7 +10,6 @@ namespace Patroni.Raft.Postgres.Status;
 /// </summary>
 public static class LoginTrial
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
     private const int ShortestLoginMs = 100;
     private static readonly string[] Loaded = ["session_preload_libraries", "local_preload_libraries"];
 
@@ -45,12 +44,10 @@ public static class LoginTrial
     private static async Task<string?> WhyRefusedAsync(
         PostgresSettings settings, IEnumerable<KeyValuePair<string, string>> parameters, CancellationToken cancellation)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(Limit);
         try
         {
             await using LocalServer server = LocalServer.Trying(settings, parameters);
-            await using NpgsqlConnection connection = await server.OpenAsync(limit.Token);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             return null;
         }
         catch (PostgresException refusal)

@@ -17,7 +17,7 @@ public readonly record struct NamesInstalled(string? Failure, Lsn Position);
 /// <c>pg_stat_replication.sync_state</c> says that (measured with 15.18: <c>sync</c> is shown, and commits do not wait, as long as the checkpointer is in the
 /// middle of its work).
 /// </summary>
-public sealed class NamesInstaller(PostgresSettings settings, InstanceController controller)
+public sealed class NamesInstaller(PostgresSettings settings, InstanceController controller, StatusReader? statusReader = null)
 {
     private static readonly TimeSpan TakeLimit = TimeSpan.FromSeconds(5), Poll = TimeSpan.FromMilliseconds(5);
     private readonly SynchronousNames file = new(settings);
@@ -29,6 +29,8 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     // A syntax error or an unknown parameter cancels the whole reload. A bad value does not (ProcessConfigFileInternal).
     private const string FileError = "SELECT pg_catalog.format('%s line %s (%s)', sourcefile, sourceline, error) FROM pg_catalog.pg_file_settings "
         + "WHERE sourcefile IS NOT NULL AND error <> 'setting could not be applied' LIMIT 1";
+
+    private const string Show = "SHOW synchronous_standby_names";
 
     // What is written here waits for no standby (LocalServer), and its commit is flushed.
     private const string Write = "SELECT pg_catalog.pg_logical_emit_message(true, 'patroni.raft', '')";
@@ -53,8 +55,8 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
             bool isSet = waited && file.MakesCommitsWait(value);
             if (!isSet) file.Write(value, false);
             if (controller.Reload() is SignalResult.Refused refused) return new(refused.Reason, default);
-            if (await WhyNotTakenAsync(server, value, cancellation) is { } reason) return new(reason, default);
-            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            await using NpgsqlConnection? connection = await OpenWithNamesAsync(server, value, cancellation);
+            if (connection is null) return new(await WhyNotTakenAsync(server, value, cancellation), default);
             // Whether commits wait at all stands in a flag that the checkpointer sets when it comes to read its configuration. The first checkpoint may have
             // begun without it, the second cannot.
             for (int i = 0; i < 2 && !waited && value.Length > 0; i++) await RunAsync(connection, "CHECKPOINT", cancellation);
@@ -81,7 +83,9 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     {
         try
         {
-            return await server.ScalarAsync("SHOW synchronous_standby_names", cancellation) is { Length: > 0 } names && file.MakesCommitsWait(names);
+            string? names = await statusReader.ShortenAsync(token => server.ScalarAsync(Show, token),
+                static _ => true, static status => status.SynchronousStandbyNames, cancellation);
+            return names is { Length: > 0 } && file.MakesCommitsWait(names);
         }
         catch (PostgresException full) when (full.SqlState == PostgresErrorCodes.TooManyConnections)
         {
@@ -90,24 +94,33 @@ public sealed class NamesInstaller(PostgresSettings settings, InstanceController
     }
 
     /// <summary>A new session has what the postmaster has, and the postmaster tells its children before it makes another.</summary>
-    private static async Task<string?> WhyNotTakenAsync(LocalServer server, string value, CancellationToken cancellation)
+    private static async Task<NpgsqlConnection?> OpenWithNamesAsync(LocalServer server, string value, CancellationToken cancellation)
     {
-        long began = Stopwatch.GetTimestamp();
-        while (true)
+        for (long began = Stopwatch.GetTimestamp(); ; await Task.Delay(Poll, cancellation))
         {
-            string? shown = await server.ScalarAsync("SHOW synchronous_standby_names", cancellation);
-            if (shown == value) return null;
-            if (Stopwatch.GetElapsedTime(began) >= TakeLimit)
+            bool isLast = Stopwatch.GetElapsedTime(began) >= TakeLimit, hasNames = false;
+            NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            try
             {
-                if (await server.ScalarAsync(FileError, cancellation) is { } error) return $"PostgreSQL ignores reloads until you correct {error}";
-                string? place = await server.ScalarAsync(
-                    "SELECT pg_catalog.concat_ws(' line ', sourcefile, sourceline::text) FROM pg_catalog.pg_settings WHERE name = 'synchronous_standby_names'",
-                    cancellation);
-                return $"synchronous_standby_names is '{shown}'{(place is { Length: > 0 } ? $" in {place}" : "")}, but "
-                    + $"the cluster set '{value}'; remove the overriding setting";
+                hasNames = await TextAsync(connection, Show, cancellation) == value;
             }
-            await Task.Delay(Poll, cancellation);
+            finally
+            {
+                if (!hasNames) await connection.DisposeAsync();
+            }
+            if (hasNames || isLast) return hasNames ? connection : null;
         }
+    }
+
+    private static async Task<string> WhyNotTakenAsync(LocalServer server, string value, CancellationToken cancellation)
+    {
+        if (await server.ScalarAsync(FileError, cancellation) is { Length: > 0 } error) return $"PostgreSQL ignores reloads until you correct {error}";
+        string? shown = await server.ScalarAsync(Show, cancellation);
+        string? place = await server.ScalarAsync(
+            "SELECT pg_catalog.concat_ws(' line ', sourcefile, sourceline::text) FROM pg_catalog.pg_settings WHERE name = 'synchronous_standby_names'",
+            cancellation);
+        return $"synchronous_standby_names is '{shown}'{(place is { Length: > 0 } ? $" in {place}" : "")}, but "
+            + $"the cluster set '{value}'; remove the overriding setting";
     }
 
     /// <summary>

@@ -1,6 +1,7 @@
 using Npgsql;
 using Npgsql.Replication;
 using NpgsqlTypes;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Values;
 
@@ -64,11 +65,10 @@ internal static class SlotKeeper
     /// </summary>
     private static async Task<string?> MoveBackAsync(LocalServer replication, Lsn position, Func<Task<Lsn>> slotPosition, CancellationToken cancellation)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(StreamLimit);
+        using QueryTimeout limit = new(StreamLimit, cancellation);
         try
         {
-            await using var stream = await replication.OpenReplicationAsync<PhysicalReplicationConnection>(limit.Token);
+            await using var stream = await replication.OpenReplicationAsync<PhysicalReplicationConnection>(limit);
             NpgsqlLogSequenceNumber at = new(position.Value);
             await foreach (XLogDataMessage _ in stream.StartReplication(new PhysicalReplicationSlot(SlotPlan.Keeper), at, limit.Token))
             {

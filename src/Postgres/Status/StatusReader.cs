@@ -1,20 +1,19 @@
 using System.Diagnostics;
 using Npgsql;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Status;
 
 /// <summary>
-/// Asks the local PostgreSQL for its status over one connection, kept open and reopened when it breaks. A call returns within its
-/// limit whatever PostgreSQL does; an answer that comes later is thrown away with its connection. One call at a time.
+/// Asks the local PostgreSQL for its status over one connection, kept open and reopened when it breaks. A call returns in time
+/// whatever PostgreSQL does. A late answer is thrown away with its connection, but a slow login continues for the next call.
 /// </summary>
 public sealed class StatusReader : IAsyncDisposable
 {
     private readonly LocalServer server;
     private readonly PostgresSettings settings;
-    private StatusSession? session;
-    private Task connecting = Task.CompletedTask;
-    private volatile bool disposed;
+    private readonly Link link;
 
     /// <summary>Connects at the first call, if the connection of the one before will not do.</summary>
     /// <param name="settings">Settings of the instance.</param>
@@ -22,93 +21,83 @@ public sealed class StatusReader : IAsyncDisposable
     public StatusReader(PostgresSettings settings, StatusReader? before = null)
     {
         this.settings = settings;
-        session = before is null ? null : Interlocked.Exchange(ref before.session, null);
+        link = before?.link ?? new();
+        link.Owner = this;
         server = LocalServer.Of(settings, TimeSpan.FromSeconds(30));
     }
 
     /// <summary>One snapshot.</summary>
-    /// <param name="limit">Longest time to wait for it.</param>
+    /// <param name="limit">Longest time to wait for it. A server that responded last time also gets time for a slow login.</param>
     public async Task<StatusResult> ReadAsync(TimeSpan limit)
     {
         long begin = Stopwatch.GetTimestamp();
-        if (!connecting.IsCompleted)
+        TimeSpan patience = link.HasResponded ? limit + QueryTimeout.SlowLogin : limit;
+        StatusResult? result = null;
+        // The address is read from the data directory. While its disk hangs, every further attempt would keep one more thread.
+        if (await link.Turn.WaitAsync(patience))
         {
-            // The way there is read from the data directory. While its disk hangs every further call would keep one more thread.
-            await Task.WhenAny(connecting, Task.Delay(limit));
-            return new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin));
+            // Not inline: connecting may block in files and name resolution.
+            Task<StatusResult> work = Task.Run(() => ReadCoreAsync(begin, limit));
+            Task released = work.ContinueWith(_ => link.Turn.Release(), TaskScheduler.Default);
+            await released.WaitAsync(patience).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (work.IsCompleted) result = await work;
         }
-        CancellationTokenSource cancel = new();
-        // Not inline: connecting may block in files and name resolution, and cancelling may block in closing.
-        Task<Task<StatusResult>> begun = Task.Factory.StartNew(
-            () => ReadCoreAsync(begin, cancel.Token), CancellationToken.None, TaskCreationOptions.DenyChildAttach, TaskScheduler.Default);
-        connecting = begun;
-        Task<StatusResult> work = begun.Unwrap();
-        try
-        {
-            return await work.WaitAsync(limit);
-        }
-        catch (TimeoutException)
-        {
-            _ = Task.Run(async () =>
-            {
-                cancel.Cancel();
-                await work.ContinueWith(static _ => { }, TaskScheduler.Default);
-                cancel.Dispose();
-            });
-            return new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin));
-        }
+        link.HasResponded = result is not (null or StatusResult.Unresponsive);
+        return result ?? new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin));
     }
 
     /// <summary>Closes the connection unless a call is using it. The next call opens a new one.</summary>
-    public ValueTask DisconnectAsync() => Interlocked.Exchange(ref session, null)?.DisposeAsync() ?? ValueTask.CompletedTask;
+    public ValueTask DisconnectAsync() => Interlocked.Exchange(ref link.Session, null)?.DisposeAsync() ?? ValueTask.CompletedTask;
 
-    private async Task<StatusResult> ReadCoreAsync(long begin, CancellationToken cancellation)
+    private async Task<StatusResult> ReadCoreAsync(long begin, TimeSpan limit)
     {
         for (int attempt = 0; ; attempt++)
         {
-            StatusSession? session = Interlocked.Exchange(ref this.session, null);
-            bool reused = session is not null;
+            StatusSession? kept = Interlocked.Exchange(ref link.Session, null);
             try
             {
-                if (session?.For(server, settings) is { } same)
-                {
-                    session = same;
-                }
-                else
-                {
-                    if (session is not null) await session.DisposeAsync();
-                    session = null;
-                    session = await StatusSession.OpenAsync(server, settings, cancellation);
-                }
-                InstanceStatus status = await session.ReadAsync(cancellation);
-                await KeepAsync(session, cancellation);
-                return new StatusResult.Answered(status, Stopwatch.GetElapsedTime(begin));
-            }
-            // The session is kept, because the lock may block a new login too.
-            catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable && session is not null)
-            {
-                int? holder = await session.LockHolderAsync(cancellation);
-                await KeepAsync(session, cancellation);
-                return new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)) { LockedBy = holder };
+                StatusSession? session = kept?.For(server, settings);
+                if (session is null && kept is not null) await kept.DisposeAsync();
+                session ??= await StatusSession.OpenAsync(server, settings, limit).WaitAsync(QueryTimeout.Login + limit);
+                // The cancellation of a query blocks while the postmaster hangs.
+                return await QueryAsync(session, begin, limit).WaitAsync(limit);
             }
             // Whatever it is: a certificate that cannot be read and the like come as exceptions of their own.
             catch (Exception e)
             {
-                if (session is not null) await session.DisposeAsync();
-                // Once more on a new connection: the kept one was broken by a restart, or a promotion fell between two functions.
-                if (attempt == 0 && !cancellation.IsCancellationRequested
-                    && (reused || e is PostgresException { SqlState: PostgresErrorCodes.ObjectNotInPrerequisiteState }))
-                    continue;
-                return Classify(e, begin);
+                // Once more on a new connection, because the kept one may have been broken by a restart.
+                if (attempt > 0 || kept is null || e is TimeoutException or OperationCanceledException) return Classify(e, begin);
             }
         }
     }
 
-    // An answer that came too late does not displace the connection of a later call, nor outlive the reader.
-    private async Task KeepAsync(StatusSession session, CancellationToken cancellation)
+    /// <summary>Afterwards the session is either kept or closed.</summary>
+    private async Task<StatusResult> QueryAsync(StatusSession session, long begin, TimeSpan limit)
     {
-        if (cancellation.IsCancellationRequested || Interlocked.CompareExchange(ref this.session, session, null) is not null) await session.DisposeAsync();
-        else if (disposed && Interlocked.Exchange(ref this.session, null) is { } late) await late.DisposeAsync();
+        using CancellationTokenSource timeout = new(limit);
+        StatusResult? result = null;
+        try
+        {
+            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin));
+        }
+        // A promotion fell between two functions.
+        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.ObjectNotInPrerequisiteState)
+        {
+            return result = new StatusResult.Answered(await session.ReadAsync(timeout.Token), Stopwatch.GetElapsedTime(begin));
+        }
+        // The session is kept, because the lock may block a new login too.
+        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable)
+        {
+            int? holder = await session.LockHolderAsync(timeout.Token);
+            return result = new StatusResult.Unresponsive(Stopwatch.GetElapsedTime(begin)) { LockedBy = holder };
+        }
+        finally
+        {
+            // An answer that came too late does not displace the connection of a later call, nor outlive the reader.
+            if (result is null || timeout.IsCancellationRequested || Interlocked.CompareExchange(ref link.Session, session, null) is not null)
+                await session.DisposeAsync();
+            else if (link.Owner is null) await DisconnectAsync();
+        }
     }
 
     private StatusResult Classify(Exception e, long begin) => e switch
@@ -133,8 +122,16 @@ public sealed class StatusReader : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        disposed = true;
-        if (Interlocked.Exchange(ref this.session, null) is { } session) await session.DisposeAsync();
+        if (Interlocked.CompareExchange(ref link.Owner, null, this) == this) await DisconnectAsync();
         await server.DisposeAsync();
+    }
+
+    /// <summary>What a reader shares with its successors, so that new settings cost no login.</summary>
+    private sealed class Link
+    {
+        public readonly SemaphoreSlim Turn = new(1, 1);
+        public volatile StatusReader? Owner;
+        public StatusSession? Session;
+        public volatile bool HasResponded;
     }
 }

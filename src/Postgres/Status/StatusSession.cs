@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Values;
 
@@ -30,18 +31,19 @@ internal sealed class StatusSession : IAsyncDisposable
         version = connection.PostgreSqlVersion.Major * 10000 + connection.PostgreSqlVersion.Minor;
     }
 
-    internal static async Task<StatusSession> OpenAsync(LocalServer server, PostgresSettings settings, CancellationToken cancellation)
+    internal static async Task<StatusSession> OpenAsync(LocalServer server, PostgresSettings settings, TimeSpan limit)
     {
+        using QueryTimeout timeout = new(limit, CancellationToken.None);
         string login = server.ConnectionString;
-        NpgsqlConnection connection = await server.OpenAsync(cancellation);
+        NpgsqlConnection connection = await server.OpenAsync(timeout);
         try
         {
             NpgsqlBatch batch = new(connection);
             int major = connection.PostgreSqlVersion.Major;
             foreach (string sql in new[] { Main(major), Replication, Slots(major), Settings(settings), ActivityQuery.Of(major), CatalogLocks.Probe })
                 batch.BatchCommands.Add(new(sql));
-            await CatalogLocks.LimitWaitsAsync(connection, cancellation);
-            await batch.PrepareAsync(cancellation);
+            await CatalogLocks.LimitWaitsAsync(connection, timeout.Token);
+            await batch.PrepareAsync(timeout.Token);
             return new(connection, batch, settings, login);
         }
         catch

@@ -27,13 +27,11 @@ public static class StoredPasswords
     /// <summary>Asks the local server. The passwords are not sent to it.</summary>
     public static async Task<StoredPassword> ReadAsync(PostgresSettings settings, Credentials user, CancellationToken cancellation)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        limit.CancelAfter(Limit);
         try
         {
             await using LocalServer server = LocalServer.Of(settings, Limit);
             string? stored = await server.ScalarAsync(
-                $"SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = {Users.Literal(user.Username)}", limit.Token);
+                $"SELECT rolpassword FROM pg_catalog.pg_authid WHERE rolname = {Users.Literal(user.Username)}", cancellation, Limit);
             return string.IsNullOrEmpty(stored) ? StoredPassword.None
                 : Matches(stored, user.Username, user.Password) ? StoredPassword.First
                 : Matches(stored, user.Username, user.SecondPassword) ? StoredPassword.Second

@@ -5,6 +5,7 @@ using Npgsql.Replication;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Values;
 
@@ -62,25 +63,25 @@ public static partial class UpstreamProbe
         {
             int port = upstream.Ports is { } ports ? int.Parse(ports.Split(',')[index], CultureInfo.InvariantCulture) : upstream.Address.Port;
             await using LocalServer server = LocalServer.At(new(host, port), settings.Replication, "", null);
-            using CancellationTokenSource timeout = new(limit);
+            using QueryTimeout timeout = new(limit, CancellationToken.None);
             // An earlier position in the same segment makes an idle server answer at once.
-            if (await AskAsync(server, upstream, timeline, position - position % SmallestSegmentBytes, timeout.Token) is { } answer) return answer;
+            if (await AskAsync(server, upstream, timeline, position - position % SmallestSegmentBytes, timeout) is { } answer) return answer;
         }
         return StreamProblem.None;
     }
 
     /// <summary>Null if the standby would go on to the next server.</summary>
     private static async Task<StreamProblem?> AskAsync(
-        LocalServer server, Upstream upstream, uint timeline, ulong position, CancellationToken cancellation)
+        LocalServer server, Upstream upstream, uint timeline, ulong position, QueryTimeout timeout)
     {
         bool isLoggedIn = false;
         try
         {
-            await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(cancellation);
+            await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
             isLoggedIn = true;
-            if (upstream.MustBeWritable && await connection.Show("transaction_read_only", cancellation) == "on") return null;
+            if (upstream.MustBeWritable && await connection.Show("transaction_read_only", timeout.Token) == "on") return null;
             PhysicalReplicationSlot? slot = upstream.SlotName is { } name ? new(name) : null;
-            await foreach (XLogDataMessage _ in connection.StartReplication(slot, new(position), cancellation, timeline)) break;
+            await foreach (XLogDataMessage _ in connection.StartReplication(slot, new(position), timeout.Token, timeline)) break;
             return StreamProblem.None;
         }
         catch (PostgresException error)
