@@ -22,7 +22,7 @@ namespace Patroni.Raft.Agent.Node;
 /// </summary>
 public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
 {
-    /// <summary>Beyond the time a start may take: for the stop before it, and for what runs before that.</summary>
+    /// <summary>How long a restart may wait for its turn. One that has begun has the limits of its stop and its start.</summary>
     private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(10);
 
     /// <summary>Within which a node that has just started hears from its group, also while that elects a leader.</summary>
@@ -125,9 +125,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         }
         catch (TimeoutException)
         {
-            return new(false, pending.Begun
-                ? "restart is still in progress; check the result with 'patroni-raft list'"
-                : $"restart was not started: {driver.Snapshot.Reason}");
+            return pending.Begun
+                ? await pending.Done.WaitAsync(cancellation)
+                : new(false, $"restart was not started: {driver.Snapshot.Reason}");
         }
         finally
         {

@@ -70,8 +70,8 @@ public sealed class ApiClient : IDisposable
     // A node in good health answers within milliseconds; the next one need not wait for the timeout of this one.
     private static readonly TimeSpan NextStarts = TimeSpan.FromMilliseconds(250);
 
-    // A switchover or restart answers when it is done.
-    private static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(10);
+    // A switchover or restart answers when it is done. The node must show after this time that it still responds.
+    private static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(1);
 
     private readonly HttpClient http;
     private readonly AuthenticationHeaderValue? credentials;
@@ -165,6 +165,19 @@ public sealed class ApiClient : IDisposable
         try
         {
             return await SendAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
+        }
+        catch (Exception e) when (e is HttpRequestException or TimeoutException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Reads a path for which the node logs in to a server first; <c>null</c> when the node cannot be reached.</summary>
+    public async Task<ApiAnswer?> TryGetSlowAsync(Uri node, string path, CancellationToken cancellation)
+    {
+        try
+        {
+            return await SendPatientlyAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
         }
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {
@@ -298,7 +311,7 @@ public sealed class ApiClient : IDisposable
 
         try
         {
-            return await SendAsync(node, method, path, body, ChangeTimeout, cancellation, ifMatch);
+            return await SendPatientlyAsync(node, method, path, body, ChangeTimeout, cancellation, ifMatch);
         }
         catch (HttpRequestException e) when (e.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
             or HttpRequestError.SecureConnectionError)
@@ -312,14 +325,34 @@ public sealed class ApiClient : IDisposable
         }
     }
 
+    /// <summary>Waits for the response without a total limit, as long as the node responds to other requests within the interval.</summary>
+    private async Task<ApiAnswer> SendPatientlyAsync(
+        Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan interval, CancellationToken cancellation, string? ifMatch = null)
+    {
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var sending = SendAsync(node, method, path, body, Timeout.InfiniteTimeSpan, waiting.Token, ifMatch);
+        while (await Task.WhenAny(sending, Task.Delay(interval, CancellationToken.None)) != sending)
+        {
+            var asking = SendAsync(node, HttpMethod.Head, "/liveness", null, interval, waiting.Token);
+            if (await Task.WhenAny(sending, asking) == sending || asking.IsCompletedSuccessfully) continue;
+            cancellation.ThrowIfCancellationRequested();
+            await waiting.CancelAsync();
+            throw new TimeoutException();
+        }
+
+        return await sending;
+    }
+
     private async Task<ApiAnswer> SendAsync(Uri node, HttpMethod method, string path, SettingValue? body, TimeSpan timeout, CancellationToken cancellation,
         string? ifMatch = null)
     {
+        // The derivation of the key takes seconds on a busy machine, and must not count against the node.
+        var isSigned = KeyFor(path) is not null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
         using var request = new HttpRequestMessage(method, new Uri(node, path));
         request.Content = body is null ? null : new StringContent(SettingJson.Write(body), Encoding.UTF8, "application/json");
-        request.Headers.Authorization = KeyFor(path) is null ? credentials : null;
+        request.Headers.Authorization = isSigned ? null : credentials;
         if (method != HttpMethod.Get && method != HttpMethod.Head)
         {
             // Headers are ASCII.

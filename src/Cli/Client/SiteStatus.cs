@@ -34,8 +34,8 @@ public sealed record SiteStatus(string Name, string SystemIdentifier, string Fol
 
     /// <summary>Asks a node; null when it does not answer, or is of a version that does not know it.</summary>
     public static async Task<SiteStatus?> OfAsync(ClusterClient cluster, ClusterMember? member, CancellationToken cancellation) =>
-        member is not null
-        && await cluster.Api.TryReadAsync<SiteResponse>(ClusterView.Api(member), "/site", cancellation) is { Follows.Length: > 0 } site
+        member is not null && ClusterView.Api(member) is { } api
+        && (await cluster.Api.TryGetSlowAsync(api, "/site", cancellation))?.As<SiteResponse>() is { Follows.Length: > 0 } site
             ? From(site)
             : null;
 

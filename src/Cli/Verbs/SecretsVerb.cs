@@ -22,7 +22,7 @@ internal static class SecretsVerb
             var group = await GroupSurvey.TakeAsync(cluster.Api, stop);
             var answers = await Task.WhenAll(group.Voters.Concat(group.NonVoters).Select(async member =>
             {
-                var answer = member.Api is null ? null : await cluster.Api.TryGetAsync(member.Api, "/raft/secrets", stop);
+                var answer = member.Api is null ? null : await cluster.Api.TryGetSlowAsync(member.Api, "/raft/secrets", stop);
                 return (member.Name, Answer: answer, Loaded: answer?.As<SecretsResponse>());
             }));
             var comparison = new SecretComparison(from one in answers where one.Loaded is not null select (one.Name, one.Loaded));

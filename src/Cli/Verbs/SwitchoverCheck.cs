@@ -27,7 +27,7 @@ internal static class SwitchoverCheck
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
         if (status is not null && ClusterView.Api(leader) is { } primary)
-            AddPoolers(name, await cluster.Api.TryGetAsync(primary, "/poolers", cancellation), notes, refusals);
+            AddPoolers(name, await cluster.Api.TryGetSlowAsync(primary, "/poolers", cancellation), notes, refusals);
 
         foreach (var (member, behind) in fit)
             terminal.Output.WriteLine($"ok    {member} can take over from {name} (replication lag: {SlotTable.Size(behind)})");

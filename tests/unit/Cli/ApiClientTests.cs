@@ -155,4 +155,25 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
         Assert.Equal("lab", (await client.ReadAsync(default)).Scope);
         Assert.Empty(warnings);
     }
+
+    [Fact]
+    public async Task Slow_key_derivation_does_not_count_against_the_node()
+    {
+        using ApiClient client = new([new(api.Url.ToString())], Plain, false, "")
+        {
+            NodeKey = new(static () =>
+            {
+                Thread.Sleep(TimeSpan.FromSeconds(6));
+                return null;
+            }),
+        };
+        Assert.NotNull(await client.TryGetAsync(client.Nodes[0], "/raft/members", default));
+    }
+
+    [Fact]
+    public async Task Wait_without_a_total_limit_ends_when_the_node_hangs()
+    {
+        using ApiClient client = Client(Hung);
+        Assert.Null(await client.TryGetSlowAsync(Hung, "/site", default));
+    }
 }
