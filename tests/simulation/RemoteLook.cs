@@ -11,14 +11,17 @@ internal sealed class RemoteLook(World world, SimNode node)
     /// <summary>What was found there last; null when nobody answered, or was asked.</summary>
     public RemoteSight? Sight { get; private set; }
 
+    public RemoteCheck? Check { get; private set; }
+
     /// <summary>The agent starts.</summary>
-    public void Forget() => (isUnderWay, Sight) = (false, null);
+    public void Forget() => (isUnderWay, Sight, Check) = (false, null, null);
 
     public void Begin()
     {
         if (isUnderWay) return;
         isUnderWay = true;
         int life = node.Life;
+        long askedMs = node.LocalMs;
         Epoch epoch = node.State.Lease?.Epoch ?? default;
         // As the agent: who finds nobody waits before it asks again.
         world.After(world.Rng.Between(5, 400) + (world.Remote!.IsCutFrom(node) ? 2000 : 0), () => node.WhenAwake(() =>
@@ -29,6 +32,7 @@ internal sealed class RemoteLook(World world, SimNode node)
             Sight = remote.IsCutFrom(node)
                 ? null
                 : new(remote.SystemIdentifier, remote.Wal.Timeline, remote.Wal.End, remote.Wal.Branch.History, remote.IsWritable, epoch, node.LocalMs);
+            Check = new(askedMs, Sight is { IsWritable: true }, Sight is null ? "timed out" : "");
             node.Wake();
         }));
     }

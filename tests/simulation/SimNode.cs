@@ -228,7 +228,7 @@ internal sealed class SimNode : SimHost
         },
         Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
         Bootstrap = new() { ConfigJson = world.Options.BootstrapConfigJson, ExpectedPeers = world.Nodes.Count },
-        Remote = new() { Sight = remote.Sight },
+        Remote = new() { Sight = remote.Sight, Check = remote.Check },
         Agent = new()
         {
             ShutdownRequested = ShutdownRequested,

@@ -140,7 +140,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 CloneFromLeader = parts.Requests.CloneFromLeader,
                 IsCloneAsked = parts.Requests.IsCloning,
             },
-            Remote = new() { Sight = parts.Remote.Sight, Problem = parts.Remote.Problem },
+            Remote = new() { Sight = parts.Remote.Sight, Problem = parts.Remote.Problem, Check = parts.Remote.Check },
             Slots = new() { All = seen.Status?.Slots ?? [], Horizons = parts.Horizons.Latest },
             Sync = new()
             {

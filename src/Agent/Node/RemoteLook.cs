@@ -2,8 +2,10 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
@@ -12,16 +14,20 @@ namespace Patroni.Raft.Agent.Node;
 internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, InstanceLooks looks, ILogger log)
 {
     private static readonly TimeSpan RemoteLimit = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan RemotePause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan RemotePause = TimeSpan.FromSeconds(2), StatusLimit = TimeSpan.FromSeconds(2);
     private readonly Lock remoteAsked = new();
     private Task<RemoteAnswer>? remoteAnswer;
     private volatile RemoteSight? remote;
+    private volatile RemoteCheck? check;
     private volatile string remoteProblem = "";
     private int lookingAtRemote;
     private (string? Host, int? Port) sender;
 
     /// <summary>What was found there last; null when nobody answered, or was asked.</summary>
     public RemoteSight? Sight => remote;
+
+    /// <inheritdoc cref="RemoteObservation.Check"/>
+    public RemoteCheck? Check => check;
 
     /// <summary>Why nothing was found; empty when something was, or nobody was asked.</summary>
     public string Problem => remoteProblem;
@@ -37,9 +43,20 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
         }
     }
 
-    private async Task<RemoteAnswer> FindRemoteAsync() => voter.Cluster.Current.State.Settings.Remote is { Host.Length: > 0 } wanted
-        ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
-        : new(null, "standby_cluster.host is not set");
+    private async Task<RemoteAnswer> FindRemoteAsync()
+    {
+        (long askedMs, ClusterState state) = (BootClock.NowMs, voter.Cluster.Current.State);
+        RemoteAnswer answer = state.Settings.Remote is { Host.Length: > 0 } wanted
+            ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
+            : new(null, "standby_cluster.host is not set");
+        // A firewall or a proxy can refuse new connections to a server that still sends WAL.
+        if (state.Leader == voter.Self && answer is { Closed.IsEmpty: false, Status: not { IsWritable: true } }
+            && await instance.Reader.ReadAsync(StatusLimit) is StatusResult.Answered { Status.Receiver: { IsStreaming: true } receiver }
+            && answer.Closed.Contains(new(receiver.SenderHost ?? "", receiver.SenderPort ?? 0)))
+            answer = answer with { Silence = $"{receiver.SenderHost}:{receiver.SenderPort} refuses new connections, but {voter.Self} still streams from it" };
+        check = new(askedMs, answer.Status is { IsWritable: true } found && found.SystemIdentifier == state.SystemIdentifier, answer.Silence ?? "");
+        return answer;
+    }
 
     /// <summary>
     /// Who sends after a break may be another primary over there, on a timeline of the same number that is not the one here. PostgreSQL would go on with it.

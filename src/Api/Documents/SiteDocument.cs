@@ -33,6 +33,6 @@ internal static class SiteDocument
 
     private static RemoteInfo Remote(RemoteAnswer remote) => remote.Status is { } status
         ? new(status.Address.ToString(), status.SystemIdentifier.ToString(), status.IsWritable, status.Timeline.Value,
-            status.Position.ToString(), Refusal: remote.Refusal)
-        : new(Problem: new(remote.Problem), Refusal: remote.Refusal);
+            status.Position.ToString(), Refusal: remote.Refusal ?? remote.Silence)
+        : new(Problem: new(remote.Problem), Refusal: remote.Refusal ?? remote.Silence);
 }

@@ -53,6 +53,7 @@ internal static class OperationStarter
                 ? (status.Address.ToString(), status.Position, status.IsWritable)
                 : null,
             Refusal = remote.Refusal ?? "",
+            Silence = remote.Silence ?? "",
         };
     }
 }

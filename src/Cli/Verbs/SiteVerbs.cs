@@ -57,7 +57,7 @@ internal static class SiteVerbs
                     ? $"A promotion now would lose {behind} bytes of WAL and all later writes on the remote primary. "
                         + "To avoid data loss, run demote-cluster there first, then promote-cluster --token here."
                     : remote.Refusal.Length > 0
-                    ? "A remote server is running and may still accept writes. "
+                    ? "A remote server may still accept writes. "
                         + $"Its status query failed ({remote.Refusal}). A promotion now would lose its unreplicated and "
                         + "future writes."
                     : $"A promotion now would lose {(behind == 0 ? "none" : $"{behind} bytes")} of the remote cluster's WAL.";

@@ -108,7 +108,8 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         })).Answer is { } locations ? [.. locations] : [];
 
     internal static async Task<(T? Answer, string? Error)> AskAsync<T>(
-        PostgresAddress address, TimeSpan limit, CancellationToken cancellation, Func<QueryTimeout, Task<(T?, string?)>> ask)
+        PostgresAddress address, TimeSpan limit, CancellationToken cancellation, Func<QueryTimeout, Task<(T?, string?)>> ask,
+        Action<Exception>? failed = null)
     {
         using QueryTimeout timeout = new(limit, cancellation);
         try
@@ -117,10 +118,12 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
+            failed?.Invoke(new TimeoutException());
             return (default, $"{address} did not respond within {limit.TotalSeconds:F1} s");
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or IOException or TimeoutException or FormatException)
         {
+            failed?.Invoke(e);
             return (default, $"{address}: {ErrorText.Of(e)}");
         }
     }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Net.Sockets;
 using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
@@ -27,11 +28,20 @@ public sealed record RemoteAnswer(RemoteStatus? Status, string? Problem)
     /// What one of them answered that lives and lets nobody ask, such as a primary without a connection left; null when one is writable, or all that live told.
     /// </summary>
     public string? Refusal { get; init; }
+
+    /// <summary>The failure of a server that may still run, such as a timeout; null when one is writable, or no failure leaves a doubt.</summary>
+    public string? Silence { get; init; }
+
+    /// <summary>The addresses that refused or closed the connection, as a stopped server and its proxy do.</summary>
+    public ImmutableArray<PostgresAddress> Closed { get; init; } = [];
 }
 
 /// <summary>The servers of <c>standby_cluster</c>, asked over replication connections: a standby leader needs no other login there.</summary>
 public static class RemoteServers
 {
+    /// <summary>After this time, a writable server that has answered ends the wait for the other servers.</summary>
+    private static readonly TimeSpan OthersLimit = TimeSpan.FromSeconds(3);
+
     /// <summary>What a standby leader is pointed to.</summary>
     public static Upstream UpstreamOf(RemotePrimary remote) => new()
     {
@@ -59,8 +69,11 @@ public static class RemoteServers
     /// <param name="cancellation">Ends it.</param>
     public static async Task<RemoteAnswer> FindAsync(RemotePrimary remote, Credentials replication, TimeSpan limit, CancellationToken cancellation)
     {
-        RemoteAnswer[] answers = await Task.WhenAll(
-            remote.Servers.Select(server => AskAsync(new(server.Host, server.Port), replication, limit, cancellation)));
+        Task<RemoteAnswer>[] asked = [.. remote.Servers.Select(server => AskAsync(new(server.Host, server.Port), replication, limit, cancellation))];
+        await Task.WhenAny(Task.WhenAll(asked), Task.Delay(OthersLimit, cancellation));
+        await foreach (Task<RemoteAnswer> ended in Task.WhenEach(asked))
+            if (await ended is { Status.IsWritable: true }) break;
+        RemoteAnswer[] answers = await Task.WhenAll(asked.Where(static answer => answer.IsCompleted));
         RemoteStatus? found = answers.Select(static answer => answer.Status).FirstOrDefault(static status => status is { IsWritable: true })
             ?? answers.Select(static answer => answer.Status).OfType<RemoteStatus>().MaxBy(static status => (status.Timeline, status.Position));
         return new(found, found is null ? "cannot query the remote primary: "
@@ -69,32 +82,31 @@ public static class RemoteServers
             Refusal = found is { IsWritable: true }
                 ? null
                 : answers.Select(static answer => answer.Refusal).FirstOrDefault(static refusal => refusal is not null),
+            Silence = found is { IsWritable: true } ? null : answers.Select(static answer => answer.Silence).OfType<string>().FirstOrDefault(),
+            Closed = [.. answers.SelectMany(static answer => answer.Closed)],
         };
     }
 
     private static async Task<RemoteAnswer> AskAsync(PostgresAddress address, Credentials replication, TimeSpan limit, CancellationToken cancellation)
     {
-        string? refusal = null;
+        Exception? failure = null;
         (RemoteStatus? status, string? problem) = await LeaderInspection.AskAsync<RemoteStatus>(address, limit, cancellation, async timeout =>
         {
             await using LocalServer server = LocalServer.At(address, replication, "", null);
-            PhysicalReplicationConnection opened;
-            try
-            {
-                opened = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
-            }
-            catch (PostgresException refused)
-            {
-                refusal = $"{address}: {refused.MessageText}";
-                throw;
-            }
-            await using PhysicalReplicationConnection connection = opened;
+            await using var connection = await server.OpenReplicationAsync<PhysicalReplicationConnection>(timeout);
             ReplicationSystemIdentification system = await connection.IdentifySystem(timeout.Token);
             bool isReadOnly = await connection.Show("transaction_read_only", timeout.Token) == "on";
             return ((RemoteStatus?)new(address, ulong.Parse(system.SystemId, CultureInfo.InvariantCulture), new(system.Timeline), new((ulong)system.XLogPos),
                 !isReadOnly), (string?)null);
-        });
-        return new(status, problem) { Refusal = refusal };
+        }, error => failure = error);
+        return failure?.GetBaseException() switch
+        {
+            null => new(status, problem),
+            PostgresException refused => new(null, problem) { Refusal = $"{address}: {refused.MessageText}" },
+            EndOfStreamException or SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.ConnectionReset or SocketError.Shutdown } =>
+                new(null, problem) { Closed = [address] },
+            _ => new(null, problem) { Silence = problem },
+        };
     }
 
     /// <summary>

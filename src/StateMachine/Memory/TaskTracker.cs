@@ -17,8 +17,8 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     /// <summary>PostgreSQL's sessions see a reload a moment after the signal.</summary>
     private const long SettleMs = 300;
 
-    /// <summary>How long a re-clone waits behind another problem, and a check for a remote primary that does not answer.</summary>
-    private const long BlockedMs = 2_000, RemoteMs = 6_000;
+    /// <summary>How long a re-clone waits behind another problem.</summary>
+    private const long BlockedMs = 2_000;
 
     /// <summary>A member whose re-clone failed works as before, so the problem does not last until the next request.</summary>
     private const long ProblemMs = 600_000;
@@ -161,7 +161,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
 
     private bool HasOtherData(NodeObservation world) => Task.Reclones && world.Data is PresentData data && data.Incarnation != Task.Incarnation;
 
-    private RemoteSight? RemoteSeen(NodeView view) => view.Observed.Remote.Sight is { } remote && remote.SeenMs > SinceMs ? remote : null;
+    private RemoteCheck? RemoteSeen(NodeView view) => view.Observed.Remote.Check is { } check && check.AskedMs >= SinceMs ? check : null;
 
     private (TaskState State, string Reason) Progress(NodeView view)
     {
@@ -169,9 +169,9 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
         if (Task.Reclones) return RecloneProgress(view, runs);
         if (Task.Kind == TaskKind.CheckRemote)
         {
-            if (RemoteSeen(view) is { IsWritable: true } remote && remote.SystemIdentifier == view.State.SystemIdentifier)
+            if (RemoteSeen(view) is { IsWritable: true })
                 return (TaskState.Failed, "the remote primary accepts writes again, so a promotion would cause split brain. Run demote-cluster there again");
-            return (RemoteSeen(view) is not null || view.NowMs - SinceMs > RemoteMs ? TaskState.Done : TaskState.Pending, "");
+            return RemoteSeen(view) is { } check ? (TaskState.Done, check.Silence) : (TaskState.Pending, "");
         }
         bool isComplete = Task.Kind == TaskKind.Verify ? view.Observed.Postgres.LookedMs - UnsettledMs >= SettleMs && HasReplayed(view) : HasRestarted;
         if (!runs || !isComplete) return (TaskState.Pending, "");

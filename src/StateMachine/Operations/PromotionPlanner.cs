@@ -9,7 +9,7 @@ namespace Patroni.Raft.StateMachine.Operations;
 
 /// <summary>The parameters of a standby cluster's promotion.</summary>
 /// <param name="Token">The token of the demoted cluster, whose WAL must arrive first; null to promote at once.</param>
-/// <param name="Force">Without a token: promote although the remote primary accepts writes or has more WAL.</param>
+/// <param name="Force">Promote although a remote server does not answer. Without a token, also if one accepts writes or has more WAL.</param>
 /// <param name="Timeout">How long each step may take, in seconds.</param>
 public sealed record PromotionParameters(string? Token = null, bool Force = false, double Timeout = 300)
 {
@@ -41,6 +41,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         // With a token, the leader checks the remote primary again right before the promotion.
         PromotionRisk? risk = token is not null && input.Site is null ? null : PromotionRules.WhatIsLost(input.Site, token is not null);
         if (risk is not null && (token is not null || !parameters.Force)) return NotReady($"{risk}. Nothing was changed");
+        risk ??= PromotionRules.OfSilence(input.Site?.Silence);
+        if (risk is not null && !parameters.Force) return NotReady($"{risk}. Nothing was changed");
         var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };
         if (token is null)
         {
@@ -79,6 +81,7 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         }
         if (task.IsOpen) return MemberProgress.Await(task, state);
         if (task.State == TaskState.Failed) return new Fail($"{leader}: {task.Reason}");
+        if (step.Name == CheckRemote && !parameters.Force && PromotionRules.OfSilence(task.Reason) is { } risk) return new Fail($"{risk}");
         return step.Name == CatchUp
             ? new Advance(step with { Name = CheckRemote, Node = leader, Tasks = [new(leader, TaskKind.CheckRemote)] })
             : new Advance(step with { Name = Promote, Node = leader, Tasks = [] }, LeaveRemote(state));

@@ -15,6 +15,8 @@ public sealed record SiteFacts(string Leader, ulong SystemIdentifier, TimelineId
 
     /// <summary>The error of a remote server that runs but did not tell its role; empty if there is none.</summary>
     public string Refusal { get; init; } = "";
+    /// <summary>The failure of a remote server that may still run, such as a timeout; empty if there is none.</summary>
+    public string Silence { get; init; } = "";
 }
 
 /// <summary>Why a promotion would lose data.</summary>
@@ -33,6 +35,11 @@ public static class PromotionRules
     public static string NoToken(string text) =>
         $"'{text}' is not a valid token. Use the token that demote-cluster printed, such as 7711060563153238640:3:0/5000028";
 
+    /// <summary>A server that did not answer may only be slow or cut off, so the operator must decide. Null for an empty failure.</summary>
+    public static PromotionRisk? OfSilence(string? failure) => string.IsNullOrEmpty(failure) ? null
+        : new($"A remote server did not answer and may still accept writes ({failure})",
+            "Try again, or use --force if you are sure that the server accepts no writes");
+
     /// <summary>What the remote cluster has, or will write, that a promotion now loses; null if nothing is known.</summary>
     public static PromotionRisk? WhatIsLost(SiteFacts? site, bool hasToken)
     {
@@ -43,7 +50,7 @@ public static class PromotionRules
         }
         if (!hasToken && site.Refusal.Length > 0)
         {
-            return new($"A remote server is running and may still accept writes. Its status query failed ({site.Refusal})",
+            return new($"A remote server may still accept writes. Its status query failed ({site.Refusal})",
                 "Try again, or use --force if you are sure that the server accepts no writes");
         }
         if (site.Remote is not { } remote) return null;

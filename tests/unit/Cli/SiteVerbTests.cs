@@ -65,7 +65,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         var (code, _, error) = await api.RunAsync("promote-cluster lab", "y\n");
         Assert.Equal(1, code);
         Assert.StartsWith(
-            "Error: A remote server is running and may still accept writes. Its status query failed (far:5432: sorry, too many clients already). Try again",
+            "Error: A remote server may still accept writes. Its status query failed (far:5432: sorry, too many clients already). Try again",
             error);
         Assert.Empty(api.Requests);
         Assert.Equal(0, (await CodeAndErrorAsync("promote-cluster lab --force")).Item1);
@@ -283,7 +283,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
         // promote-cluster takes such a server for one that writes.
         Site("0/4000160", Far(false, "0/4000160") + ", \"refusal\": \"away:5432: sorry, too many clients already\"");
         Assert.EndsWith(
-            "A remote server is running and may still accept writes. Its status query failed (away:5432: sorry, too many clients already). "
+            "A remote server may still accept writes. Its status query failed (away:5432: sorry, too many clients already). "
                 + "A promotion now would lose its unreplicated and future writes.\n", (await api.RunAsync("dr status")).Output);
         Site("0/4000160", "\"problem\": \"far: refused\"");
         Assert.EndsWith(

@@ -264,4 +264,25 @@ public sealed class OperationTests
         cluster.Accept(Due(cluster)!);
         Assert.Equal((OperationStatus.Failed, false), (Status(cluster), cluster.State.Config.Settings.IsStandbyCluster));
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Remote_server_that_does_not_answer_needs_force_even_with_a_token(bool force)
+    {
+        TestCluster cluster = Cluster();
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"far"}}""", 0));
+        foreach (NodeName node in cluster.State.Members.Keys) Report(cluster, node, static report => report with { ReplayLsn = new(0x1078) });
+        string parameters = $$"""{"token":"{{TestCluster.SystemIdentifier}}:1:0/1000","force":{{(force ? "true" : "false")}}}""";
+        var site = new SiteFacts("a", TestCluster.SystemIdentifier, new(1), new(0x1078)) { Silence = "timed out" };
+        Assert.Equal(force, OperationRules.Start("promote-cluster", parameters, new(cluster.State, cluster.NowMs) { Site = site }).Command is not null);
+
+        Start(cluster, "promote-cluster", parameters);
+        foreach (string finding in new[] { "", site.Silence })
+        {
+            cluster.Accept(new ReportTask(new(A, cluster.State.Members[A].Report), cluster.State.Operation!.Step.TaskOf(A)!.Index, TaskState.Done, finding));
+            cluster.Accept(Due(cluster)!);
+        }
+        Assert.Equal(!force, cluster.State.Config.Settings.IsStandbyCluster);
+    }
 }
