@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
@@ -19,7 +20,7 @@ public static class DiskDecisions
     /// </summary>
     internal static Decision? DiskTrouble(NodeView view)
     {
-        if (!view.Memory.Disks.IsTroubled) return null;
+        if (!IsBroken(view, view.Memory.Disks.Data) && !IsBroken(view, view.Memory.Disks.Raft)) return null;
         string reason = view.Memory.Disks.Reason;
         if (view.State.Lease is { } lease && lease.Holder == view.Self && GivesWay(view))
         {
@@ -29,7 +30,7 @@ public static class DiskDecisions
                 : Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL so that a healthy member can take over", new RunAction(new StopAction(true)));
         }
         // A Raft leader that cannot write keeps its followers waiting; without the process they elect another.
-        if (view.Memory.Disks.Raft.State == DiskState.Hung && !(view.MayBeWritable && view.Server is not ServerStopped))
+        if (IsOverdue(view, view.Memory.Disks.Raft) && !(view.MayBeWritable && view.Server is not ServerStopped))
             return Decision.Do(NodeRule.DiskEnd, $"{reason}; the agent exits so that it does not block the Raft group", new EndAgent(true));
         return null;
     }
@@ -40,9 +41,28 @@ public static class DiskDecisions
     /// </summary>
     public static bool LetsLeaseExpire(NodeView view) =>
         view.State.Leader == view.Self
-        && (((view.Memory.Disks.Hangs || StallDecisions.IsFencedForStall(view)) && view.Server is not ServerStopped)
+        && (((EndsRenewals(view, view.Memory.Disks.Data) || EndsRenewals(view, view.Memory.Disks.Raft)
+                || StallDecisions.IsFencedForStall(view)) && view.Server is not ServerStopped)
             || (!view.Observed.Directory.AreMarksKnown && view.Server is ServerStopped or ServerRemnants))
         && GivesWay(view);
+
+    /// <summary>Whether a write has hung for the stall timeout. A shorter hang, such as the freeze for a snapshot, is only reported.</summary>
+    internal static bool IsOverdue(NodeView view, DiskHealth disk) =>
+        disk.State == DiskState.Hung && view.State.Settings.PrimaryStallTimeoutMs != 0 && disk.LongestHungMs >= StallLimits.LimitMs(view.Observed);
+
+    private static bool IsBroken(NodeView view, DiskHealth disk) => disk.State is DiskState.Full or DiskState.Failing || IsOverdue(view, disk);
+
+    /// <summary>
+    /// Processes on a frozen disk survive the fence, so the failover waits for the lease. Renewals therefore pause before the stall
+    /// timeout, but only so early that a disk which returns at the last moment leaves half of retry_timeout for the next renewal.
+    /// </summary>
+    private static bool EndsRenewals(NodeView view, DiskHealth disk)
+    {
+        DynamicConfiguration settings = view.State.Settings;
+        long earlierMs = LeaseTimings.UsableMs(settings.TtlMs) - settings.RenewalIntervalMs - (settings.RetryTimeoutMs / 2);
+        return IsOverdue(view, disk)
+            || (disk.HungMs > 0 && settings.PrimaryStallTimeoutMs != 0 && disk.HungMs >= StallLimits.LimitMs(view.Observed) - earlierMs);
+    }
 
     private static bool GivesWay(NodeView view)
     {

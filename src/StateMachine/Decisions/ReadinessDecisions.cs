@@ -26,7 +26,7 @@ public static class ReadinessDecisions
 
     /// <summary>A voter without PostgreSQL has nothing to decide but whether it can go on.</summary>
     internal static Decision OfWitness(NodeView view) =>
-        view.Memory.Disks.Raft.State == DiskState.Hung
+        DiskDecisions.IsOverdue(view, view.Memory.Disks.Raft)
             // As a node with PostgreSQL does: a Raft leader that cannot write keeps its followers waiting.
             ? Decision.Do(NodeRule.DiskEnd, $"{view.Memory.Disks.Raft.Reason}; the witness exits so that it does not block the Raft group", new EndAgent(true))
             : RefusalOf(view) is { } refusal ? Decision.Do(refusal.Rule, refusal.Reason, new EndAgent(true))

@@ -32,7 +32,8 @@ internal static class MemoryUpdate
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
             ArchiveFailover = ArchiveFailoverDecisions.Observe(known.ArchiveFailover, world),
-            Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs),
+            Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs,
+                StallLimits.LimitMs(world)),
             Clients = known.Clients.Observe(world.State, now),
         };
     }

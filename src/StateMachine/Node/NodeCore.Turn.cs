@@ -126,6 +126,8 @@ public sealed partial class NodeCore
     {
         if (FailsafeRules.Topology(view) is { } topology && outbox.Post(topology, static (lease, _) => lease.ForgetPromises()))
             outbox.State = outbox.State with { Failsafe = outbox.State.Failsafe.Propose(topology) };
+        // Promises would extend a lease that must expire.
+        if (DiskDecisions.LetsLeaseExpire(view)) return null;
         if (seen.Failsafe.IsAsking || FailsafeRules.Round(view, outbox.State.Failsafe) is not { } round) return null;
         outbox.State = outbox.State with { Failsafe = outbox.State.Failsafe with { AskedAtMs = view.NowMs } };
         // The clock of this turn precedes the first question, as lease rule 1 demands.

@@ -77,6 +77,11 @@ public sealed record DiskHealth
     /// <summary>Space left at the last probe; -1 when not known.</summary>
     public long FreeBytes { get; private init; } = -1;
 
+    /// <summary>For how long the present write has hung, in milliseconds; 0 when the last write has ended.</summary>
+    public long HungMs { get; private init; }
+    /// <summary>The longest <see cref="HungMs"/> since the disk was healthy.</summary>
+    public long LongestHungMs { get; private init; }
+
     private long NeededBytes { get; init; }
     private int Failures { get; init; }
     private int Successes { get; init; }
@@ -94,9 +99,9 @@ public sealed record DiskHealth
     public DiskHealth Observe(DiskProbeResult probe, long nowMs, long hungAfterMs)
     {
         if (probe.EndedMs is not { } ended)
-            return nowMs - probe.BeganMs >= hungAfterMs && State != DiskState.Hung ? Hanging(probe.BeganMs, nowMs, hungAfterMs) : this;
+            return nowMs - probe.BeganMs >= hungAfterMs ? Hanging(probe.BeganMs, nowMs, hungAfterMs) : this;
         if (probe.BeganMs == CountedMs) return this;
-        DiskHealth counted = this with { CountedMs = probe.BeganMs, FreeBytes = probe.FreeBytes };
+        DiskHealth counted = this with { CountedMs = probe.BeganMs, FreeBytes = probe.FreeBytes, HungMs = 0 };
         // A write that ended after all is no better than a hung one while every one of them takes so long.
         if (ended - probe.BeganMs >= hungAfterMs) return counted with { Failures = Failures + 1, Successes = 0 };
         bool isFull = probe.FreeBytes >= 0 && probe.FreeBytes < NeededBytes;
@@ -106,7 +111,7 @@ public sealed record DiskHealth
         bool roomy = (probe.FreeBytes < 0 || probe.FreeBytes >= 2 * NeededBytes) && probe.WalFreeBytes >= 2 * probe.SegmentBytes;
         int successes = roomy ? Successes + 1 : 0;
         return successes >= SuccessesToHealth
-            ? counted with { State = DiskState.Healthy, Reason = "", Failures = 0, Successes = 0 }
+            ? counted with { State = DiskState.Healthy, Reason = "", Failures = 0, Successes = 0, LongestHungMs = 0 }
             : counted with { Failures = 0, Successes = successes };
     }
 
@@ -118,6 +123,10 @@ public sealed record DiskHealth
         return this with
         {
             State = DiskState.Hung,
+            // Only the time up to the previous look is confirmed.
+            HungMs = SeenHanging.AtMs - beganMs,
+            LongestHungMs = Math.Max(LongestHungMs, SeenHanging.AtMs - beganMs),
+            SeenHanging = (beganMs, nowMs),
             Reason = $"the disk of the {Name} hangs: a test write did not finish within {hungAfterMs} ms",
             Failures = FailuresToTrouble,
             Successes = 0,
@@ -156,9 +165,10 @@ public sealed record DiskView(DiskHealth Data, DiskHealth Raft)
     /// <param name="raft">Of the Raft directory.</param>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     /// <param name="ttlMs">ttl in force, milliseconds.</param>
-    public DiskView Observe(DiskProbeResult data, DiskProbeResult raft, long nowMs, long ttlMs)
+    /// <param name="stallTimeoutMs">The stall timeout, which may be shorter than half of ttl.</param>
+    public DiskView Observe(DiskProbeResult data, DiskProbeResult raft, long nowMs, long ttlMs, long stallTimeoutMs = long.MaxValue)
     {
-        long hungAfter = DiskHealth.HungAfterMs(ttlMs);
+        long hungAfter = Math.Clamp(stallTimeoutMs, DiskHealth.ShortestHungMs, DiskHealth.HungAfterMs(ttlMs));
         DiskHealth nextData = Data.Observe(data, nowMs, hungAfter), nextRaft = Raft.Observe(raft, nowMs, hungAfter);
         return ReferenceEquals(nextData, Data) && ReferenceEquals(nextRaft, Raft) ? this : new(nextData, nextRaft);
     }

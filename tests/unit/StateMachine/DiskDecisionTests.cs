@@ -155,4 +155,28 @@ public sealed class DiskDecisionTests
         var request = new HandoverRequest(HandoverKind.Switchover, new("a"), new NodeName("b"), null, null, 1);
         Assert.Equal("no good candidates have been found: b: the disk is full", SwitchoverRules.Choose(cluster.State, new("a"), request, new(1), true).Refusal);
     }
+
+    [Theory]
+    [InlineData("null", 7, false, true)]
+    [InlineData("null", 10, false, false)]
+    [InlineData("null", 15, true, false)]
+    [InlineData("3", 3, true, false)]
+    [InlineData("60", 50, false, true)]
+    [InlineData("60", 60, true, false)]
+    [InlineData("0", 3600, false, true)]
+    public void Stall_timeout_governs_a_hung_disk(string timeout, int seconds, bool kills, bool renews)
+    {
+        TestCluster cluster = Led("a", "b").Upgraded();
+        cluster.Accept(new PatchConfig($$"""{"primary_stall_timeout":{{timeout}}}""", 0));
+        DiskView Observe(DiskView disks, DiskProbeResult probe, long nowMs) =>
+            disks.Observe(probe, probe, nowMs, 10_000, StallLimits.TimeoutMs(cluster.State.Settings));
+        DiskProbeResult write = new(1, null, -1, "");
+        long endMs = 1 + (seconds * 1000) + DiskHealth.SecondLookMs;
+        DiskView hung = Observe(Observe(DiskView.Healthy, write, endMs - DiskHealth.SecondLookMs), write, endMs);
+        Assert.True(hung.IsTroubled);
+        NodeView view = View(cluster, "a", hung, Primary);
+        Assert.Equal((kills, renews), (RuleOf(view) == "disk.fence", RoutineProposals.Renews(view)));
+        Assert.Equal(kills, RuleOf(View(cluster, "b", hung, new ServerStopped())) == "disk.end");
+        Assert.Equal(!kills, RoutineProposals.Renews(view.WithDisks(Observe(hung, write with { EndedMs = endMs }, endMs))));
+    }
 }
