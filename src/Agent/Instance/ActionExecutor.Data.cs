@@ -17,9 +17,15 @@ namespace Patroni.Raft.Agent.Instance;
 /// <content>Replaces, mends and removes the data directory.</content>
 public sealed partial class ActionExecutor
 {
+    private volatile SourceUse sourceUse;
+
+    /// <inheritdoc cref="ActionObservation.SourceUse"/>
+    public SourceUse SourceUse => sourceUse;
+
     private async Task<ActionOutcome> RewindAsync(RewindAction action, ActionContext context, CancellationToken cancellation)
     {
         NodeName leader = action.Leader;
+        sourceUse = SourceUse.Certain;
         // pg_rewind may need restore_command.
         new ArchiveOverrides(instance.Settings).Set(ArchiveOverrides.NoRestore, false);
         progress($"running pg_rewind against {leader}");
@@ -43,6 +49,7 @@ public sealed partial class ActionExecutor
     private async Task<ActionOutcome> CloneAsync(CloneAction action, ActionContext context, CancellationToken cancellation)
     {
         NodeName source = action.Source;
+        sourceUse = SourceUse.Certain;
         progress($"cloning from {source}");
         if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
             + "the data directory");
@@ -127,7 +134,8 @@ public sealed partial class ActionExecutor
             $"{problem}; PostgreSQL was started on the previous data again");
     }
 
-    private Cloner ClonerOf(PostgresSettings settings) => new(settings, instance.Logger<Cloner>()) { Stalled = ReportStalled };
+    private Cloner ClonerOf(PostgresSettings settings) =>
+        new(settings, instance.Logger<Cloner>()) { Stalled = ReportStalled, UsesSource = use => sourceUse = use };
 
     private static ActionOutcome OutcomeOf(CloneResult result) => result switch
     {

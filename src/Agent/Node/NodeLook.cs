@@ -152,6 +152,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             {
                 Running = underWay?.Kind,
                 CopiedLeader = underWay?.CopiedLeader,
+                SourceUse = parts.Executor.SourceUse,
                 Interrupts = parts.Executor.Interrupts,
                 StartsNewCluster = startsNewCluster,
                 IsOutdated = isOutdated,

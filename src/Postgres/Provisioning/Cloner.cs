@@ -61,6 +61,9 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
     /// <inheritdoc cref="ProgressLimit.Report"/>
     public Action<string>? Stalled { get; init; }
 
+    /// <summary>Is told at each step whether the step reads from the source.</summary>
+    public Action<SourceUse>? UsesSource { get; init; }
+
     /// <summary>Runs it.</summary>
     /// <param name="request">What.</param>
     /// <param name="progress">Told about every change, from another thread; for pg_basebackup.</param>
@@ -80,6 +83,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         {
             foreach (ReplicaMethod method in Methods(request))
             {
+                UsesSource?.Invoke(method.IsBaseBackup ? SourceUse.Certain : method.NoLeader || method.NoParams ? SourceUse.None : SourceUse.Possible);
                 if (request.Source is { } source) await WritePassFileAsync(passFile, source.Address, cancellation);
                 if (!method.KeepData && holdsData) DataDirectory.Wipe(settings, request.Proof, request.Permit!);
                 else if (!method.KeepData) DataDirectory.ClearForClone(settings, request.Proof);
@@ -91,6 +95,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir,
                     $"{method.Name} from {request.Source?.Node.Value ?? "no leader"}");
                 string? failure = await RunMethodAsync(method, request.Source, passFile, progress, cancellation);
+                UsesSource?.Invoke(SourceUse.None);
                 DirectoryWork.Seal(settings.StateDirectory, settings.DataDir);
                 if (cancellation.IsCancellationRequested) return new CloneResult.Cancelled();
                 if (failure is null)

@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Upgrades;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Decisions;
 
@@ -74,10 +75,19 @@ public static class ReadinessDecisions
         if (QuorumDecisions.StartsReadOnlyInVain(view))
             return Decision.Do(NodeRule.QuorumBack, "the quorum is back; no longer waiting for the read-only start", new CancelAction());
         // Nothing ends a copy from a machine that stands still: its connections live, and nothing comes. What it had is of the past by now.
-        if (view is { Observed.Action.CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source)
+        if (view is { Observed.Action.CopiedLeader: { } source, StateIsCurrent: true, State.Leadership: Led led } && led.Lease.Holder != source
+            && DependsOn(view, source))
             return Decision.Do(NodeRule.ActionSourceLost, $"cancelling the {action} operation that copies data from {source}, because {led.Lease.Holder} is now the leader", new CancelAction());
         return Decision.Wait(NodeRule.ActionRunning, $"the {action} operation is in progress");
     }
+
+    /// <summary>A restore from a backup outlasts a change of the leader. A custom method that stands still beside a lost source does not.</summary>
+    private static bool DependsOn(NodeView view, NodeName source) => view.Observed.Action.SourceUse switch
+    {
+        SourceUse.Possible => view.State.Members.GetValueOrDefault(source) is not { Presence: MemberPresence.Alive }
+            && view.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.CommandStalled),
+        var use => use == SourceUse.Certain,
+    };
 
     internal static Decision? NotCurrent(NodeView view) =>
         view.StateIsCurrent ? null
