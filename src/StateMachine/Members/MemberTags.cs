@@ -21,6 +21,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>Says that a change feed would end, or lack changes, if the node led now: a key that no tag of a user has.</summary>
     public const string UnreadyFeedsKey = "$unready_feeds";
 
+    /// <summary>Set while the node claims the turn to restart for copies of logical slots: a key that no tag of a user has.</summary>
+    public const string CopyTurnKey = "$copy_turn";
+
     /// <summary>The addresses that follow the primary and are up at the node: a key that no tag of a user has.</summary>
     public const string VipKey = "$vip";
 
@@ -38,6 +41,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>Whether a change feed would end, or lack changes, if the node led now (<see cref="StateMachine.Slots.FeedSlots.AreUnready"/>).</summary>
     public bool HasUnreadyFeeds { get; init; }
 
+    /// <summary>See <see cref="CopyTurnKey"/>.</summary>
+    public bool ClaimsCopyTurn { get; init; }
+
     /// <summary>0 when <c>nosync</c> is true; else <c>sync_priority</c>, 1 by default.</summary>
     public int SyncPriority { get; init; } = 1;
 
@@ -51,16 +57,19 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     public static MemberTags Of(MemberReport report) => Cache.GetValue(report, static r => Read(r.TagsJson));
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
-    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey;
+    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
-            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey))
+            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey))
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
     public static string WithUnreadyFeeds(string json) => With(json, UnreadyFeedsKey);
+
+    /// <summary>The tags with <see cref="CopyTurnKey"/>.</summary>
+    public static string WithCopyTurn(string json) => With(json, CopyTurnKey);
 
     /// <summary>The tags of a node at which addresses that follow the primary are up.</summary>
     public static string WithVip(string json, string addresses) => addresses.Length == 0 ? json : With(json, VipKey, new(addresses, SettingScalarKind.Text));
@@ -92,6 +101,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
             {
                 SyncPriority = sync,
                 HasUnreadyFeeds = Flag(tags, UnreadyFeedsKey) == true,
+                ClaimsCopyTurn = Flag(tags, CopyTurnKey) == true,
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,
                 Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,

@@ -32,8 +32,6 @@ public sealed record FeedCopies
     /// <summary>Copies of which it is not known that they can be read.</summary>
     public ImmutableSortedSet<string> Unproven { get; private init; } = SlotNames.None;
 
-    /// <summary>Since when the primary has a slot of which there is no copy here, CLOCK_BOOTTIME milliseconds; null when there is none.</summary>
-    public long? LackingSinceMs { get; private init; }
 
     private (Epoch Epoch, long PostmasterStart, long SinceMs) Life { get; init; }
     private ImmutableArray<NodeName> Relays { get; init; } = [];
@@ -68,15 +66,8 @@ public sealed record FeedCopies
         ImmutableArray<NodeName> relays = FeedCascades.Relays(world, standby);
         FeedCopies next = isSame && !(standby.IsStreaming && (IsInterrupted || !relays.SequenceEqual(Relays)))
             ? this
-            : new()
-            {
-                Life = (lease.Epoch, world.Postgres.PostmasterStartUnixUs, world.NowMs), Relays = relays, LackingSinceMs = isSame
-                ? LackingSinceMs
-                : null
-            };
+            : new() { Life = (lease.Epoch, world.Postgres.PostmasterStartUnixUs, world.NowMs), Relays = relays };
         if (next.IsInterrupted == standby.IsStreaming) next = next with { IsInterrupted = !standby.IsStreaming };
-        bool lacks = feeds.Any(feed => IsThere(lease, feed) && !copies.Exists(copy => copy.Name == feed));
-        if (lacks != next.LackingSinceMs is not null) next = next with { LackingSinceMs = lacks ? world.NowMs : null };
         if (world.Slots.Horizons is { Own: { } own } told && told.Epoch == lease.Epoch && told.AskedMs >= next.Life.SinceMs)
             foreach (ReplicationSlot copy in copies) next = next.Judge(copy, own, told.Feeds);
         return next.WithUnproven(copies);

@@ -15,4 +15,6 @@ public sealed record SlotMemory
     public FeedCopies Copies { get; init; } = FeedCopies.None;
     /// <summary>Where the consumers of permanent slots were on the last primary that was another node.</summary>
     public ImmutableArray<SlotPosition> Consumed { get; init; } = [];
+    /// <summary>Whether this replica claims the turn to restart for copies of logical slots.</summary>
+    public bool ClaimsCopyTurn { get; init; }
 }

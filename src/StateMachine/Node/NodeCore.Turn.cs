@@ -66,6 +66,8 @@ public sealed partial class NodeCore
         AddressOrder addresses = AddressRules.Decide(view, decision);
         ProblemList problems = NodeNotes.Of(decision, view, outbox.State.Problems);
         if (problems != outbox.State.Problems) outbox.State = outbox.State with { Problems = problems };
+        if (FeedDecisions.ClaimsTurn(view, decision) is var claims && claims != outbox.State.Slots.ClaimsCopyTurn)
+            outbox.State = outbox.State with { Slots = outbox.State.Slots with { ClaimsCopyTurn = claims } };
         WaitTracker? wait = WaitTracker.Observe(outbox.State.Wait, decision, view.NowMs);
         if (wait != outbox.State.Wait) outbox.State = outbox.State with { Wait = wait };
         (CallbackWatch callbacks, CallbackCall? callback) = hasPostgres ? outbox.State.Callbacks.Observe(view) : (outbox.State.Callbacks, null);
@@ -229,6 +231,7 @@ public sealed partial class NodeCore
         if (seen.Directory.DiskProbe.IsLate(now) || seen.Raft.DiskProbe.IsLate(now)) At(now + DiskHealth.SecondLookMs);
         if ((state.Vacancy?.FormerHolder == self || YieldRules.StandsAside(view))
             && view.Observed.Raft.Timers.VacancyAtMs + YieldRules.YieldMs is var starts && starts > now) At(starts);
+        if (next.Slots.ClaimsCopyTurn != view.Memory.Slots.ClaimsCopyTurn) At(now);
         if (next.Stall.Cause != StallCause.None) At(now + StallRules.LookMs);
         if (next.Sync.Progress.IsMoving || next.Sync.LeavingSinceMs is not null) At(now + SynchronousIntervalMs);
         // The end of an attempt wakes the node.

@@ -78,6 +78,7 @@ internal static class NodeReport
     private static string TagsOf(NodeObservation world, NodeMemory known)
     {
         string tags = known.Sync.LeavingSinceMs is null ? world.Report.TagsJson : MemberTags.WithoutSync(world.Report.TagsJson);
+        if (known.Slots.ClaimsCopyTurn) tags = MemberTags.WithCopyTurn(tags);
         return FeedSlots.AreUnready(world, known.Slots.Copies) ? MemberTags.WithUnreadyFeeds(tags) : tags;
     }
 

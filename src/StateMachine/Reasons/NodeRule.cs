@@ -132,6 +132,7 @@ public sealed class NodeRule
     internal static readonly NodeRule FenceRemnants = new("fence.remnants", RuleKind.Routine);
     internal static readonly NodeRule FollowClone = new("follow.clone", RuleKind.Routine);
     internal static readonly NodeRule FollowCopySlots = new("follow.copy-slots", RuleKind.Routine);
+    internal static readonly NodeRule FollowCopyTurn = new("follow.copy-turn", RuleKind.Routine);
     internal static readonly NodeRule FollowDetach = new("follow.detach", RuleKind.Routine);
     internal static readonly NodeRule FollowMark = new("follow.mark", RuleKind.Routine);
     internal static readonly NodeRule FollowNotStreaming = new("follow.not-streaming", RuleKind.Routine);

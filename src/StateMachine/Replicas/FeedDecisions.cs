@@ -15,29 +15,56 @@ namespace Patroni.Raft.StateMachine.Replicas;
 /// <summary>Decides when a replica restarts to copy logical slots from the primary.</summary>
 internal static class FeedDecisions
 {
-    /// <summary>How long one replica has for its restart before the next begins.</summary>
-    private const long CopyTurnMs = 10_000;
+    /// <summary>A restarted replica that serves reads but gets no WAL keeps the turn for this time.</summary>
+    private const long NotStreamingMs = 60_000;
 
     /// <summary>
     /// Where PostgreSQL does not copy logical slots to a standby, the agent copies their files, which needs a restart; null when there is nothing to
-    /// copy. One replica after the other does it, by name, so that there is always one to read from.
+    /// copy. One replica after the other does it, so that there is always one to read from.
     /// </summary>
     internal static Decision? CopyFeeds(NodeView view, NodeName upstream)
     {
         if (view.State.Settings.Pause || view.State.Leader is not { } leader || RetryRules.TooSoon(view, ActionKind.CopySlots)) return null;
         ImmutableArray<string> missing = FeedSlots.Uncopied(view);
-        if (missing.IsEmpty || IsTurnOfAnother(view, leader)) return null;
+        if (missing.IsEmpty) return null;
+        NodeName[] others = [.. OtherClaims(view)];
+        if (others.Length > 0 || !view.Memory.Slots.ClaimsCopyTurn || !IsClaimRecorded(view))
+        {
+            return Decision.Wait(NodeRule.FollowCopyTurn, $"PostgreSQL must restart to copy logical slots ({string.Join(", ", missing)}); "
+                + (others is [var first, ..] ? $"waiting until {first} has restarted and streams again" : "announcing the restart to the other replicas"));
+        }
         return SyncDecisions.LeaveSetFirst(view,
             Decision.Do(NodeRule.FollowCopySlots, $"restarting PostgreSQL to copy logical slots from {leader} ({string.Join(", ", missing)})",
             new RunAction(new CopySlotsAction(leader, missing, upstream))));
     }
 
-    private static bool IsTurnOfAnother(NodeView view, NodeName leader)
+    /// <summary>
+    /// Whether the next report claims the turn. A replica restarts only when the Raft log shows its claim and no other, so two
+    /// replicas never restart together. Of simultaneous claims, the one with the lowest name stays.
+    /// </summary>
+    internal static bool ClaimsTurn(NodeView view, Decision decision)
     {
-        return view.Memory.Slots.Copies.LackingSinceMs is { } since && view.NowMs - since < CopyTurnMs * view.State.Members.Values.Count(IsBefore);
-
-        bool IsBefore(Member member) => member.Presence == MemberPresence.Alive && member.Name != leader
-            && string.CompareOrdinal(member.Name.Value, view.Self.Value) < 0 && MemberTags.Of(member.Report) is { FailoverPriority: > 0 } tags
-            && (!FeedCopies.ServerCopies(view.Observed) || tags.ReplicateFrom is not null);
+        bool claims = view.Memory.Slots.ClaimsCopyTurn;
+        if (decision.Rule == NodeRule.FollowCopyTurn)
+        {
+            // The claim changes only after the log has its last change, so that a recorded claim is never an outdated one.
+            if (claims != IsClaimRecorded(view)) return claims;
+            return !OtherClaims(view).Any(other => !claims || string.CompareOrdinal(other.Value, view.Self.Value) < 0);
+        }
+        return claims && view.State.Leader != view.Self && (view.IsBusy || view.Server switch
+        {
+            StandbyServer { IsStreaming: true } => decision.Rule == NodeRule.FollowCopySlots || decision.Rule == NodeRule.SyncLeave,
+            StandbyServer => !(view.NowMs - view.Memory.Replication.Stream?.SinceMs >= NotStreamingMs),
+            var server => server is ServerStarting or ServerUnresponsive,
+        });
     }
+
+    private static bool IsClaimRecorded(NodeView view) =>
+        view.State.Members.GetValueOrDefault(view.Self) is { Presence: MemberPresence.Alive } self && MemberTags.Of(self.Report).ClaimsCopyTurn;
+
+    /// <summary>A restart by an operator, or by an agent of an earlier version, counts as a claim.</summary>
+    private static IEnumerable<NodeName> OtherClaims(NodeView view) => view.State.Members.Values
+        .Where(member => member.Name != view.Self && member.Presence == MemberPresence.Alive
+            && (member.Report.State == PostgresState.Restarting || MemberTags.Of(member.Report).ClaimsCopyTurn))
+        .Select(static member => member.Name);
 }

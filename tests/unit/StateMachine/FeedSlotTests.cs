@@ -7,6 +7,7 @@ using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -125,20 +126,33 @@ public sealed class FeedSlotTests
         NodeView lacking = Old(View(cluster, "b"))
             .WithData(new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(1), true, false, End))
             .WithFollowMark(FollowMark.Of(cluster.State.LatestPromotion!, cluster.State));
+        // Two replicas claim the turn at the same moment. The second withdraws, and then waits for as long as it takes.
+        Assert.True(Report("b", claims: false));
+        Assert.True(Report("c", claims: true));
+        Assert.True(Report("b", claims: true));
+        Assert.Equal("follow.copy-turn", NodeDecisions.Decide(lacking).Rule);
+        Assert.False(Report("c", claims: true));
+        Assert.False(Report("c", claims: false));
+        Assert.Equal("follow.copy-turn", NodeDecisions.Decide(lacking.WithNowMs(86_400_000)).Rule);
+        Assert.True(Report("b", claims: true));
         Decision decision = NodeDecisions.Decide(lacking);
         Assert.Equal("follow.copy-slots", decision.Rule);
         var copy = Assert.IsType<CopySlotsAction>(Assert.IsType<RunAction>(Assert.Single(decision.Effects)).Action);
         Assert.Equal((A, "feed"), (copy.Leader, Assert.Single(copy.Names)));
         Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithSlots([Copy])).Rule);
-        // One after the other.
-        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(lacking.WithCopies(FeedCopies.None.Observe(lacking.Observed))).Rule);
-        NodeView next = lacking.WithSelf(new("c"));
-        next = next.WithCopies(FeedCopies.None.Observe(next.Observed));
-        Assert.Equal("follow.steady", NodeDecisions.Decide(next.WithNowMs(10_000)).Rule);
-        Assert.Equal("follow.copy-slots", NodeDecisions.Decide(next.WithNowMs(10_001)).Rule);
         Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithLastAction(new(ActionKind.CopySlots, false, "no WAL", 1, ""))).Rule);
         cluster.Accept(new PatchConfig("""{"pause":true}""", 0));
         Assert.Equal("follow.steady", NodeDecisions.Decide(lacking.WithState(cluster.State)).Rule);
+
+        // Records a member's claim, and returns the claim of its next report.
+        bool Report(string name, bool claims)
+        {
+            MemberReport report = cluster.State.Members[new(name)].Report;
+            cluster.Accept(new TouchMember(new(name), report with { TagsJson = claims ? MemberTags.WithCopyTurn("{}") : "{}" }));
+            lacking = lacking.WithSelf(new(name)).WithState(cluster.State);
+            lacking = lacking with { Memory = lacking.Memory with { Slots = lacking.Memory.Slots with { ClaimsCopyTurn = claims } } };
+            return FeedDecisions.ClaimsTurn(lacking, NodeDecisions.Decide(lacking));
+        }
     }
 
     /// <summary>

@@ -49,6 +49,8 @@ public sealed partial class WaitingRuleTests
         "raft.catching-up",
         // The reason is in the log of the election, where explain shows it.
         "election.declined",
+        // The replica serves reads meanwhile, and the member that has the turn reports a restart that is stuck.
+        "follow.copy-turn",
         // The operation's step has a deadline, and the job that is being cancelled has a limit.
         "upgrade.hold", "upgrade.switch",
         // PlannedStopTests and BacklogRulesTests check these limits.
