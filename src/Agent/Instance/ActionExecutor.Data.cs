@@ -40,7 +40,7 @@ public sealed partial class ActionExecutor
         if (result is not (RewindResult.Failed or RewindResult.Impossible)) marks.MarkDone(marks.Waiting());
         return result switch
         {
-            RewindResult.Failed failed => new(failed.Reason),
+            RewindResult.Failed failed => new(failed.Reason) { TimedOut = failed.TimedOut },
             RewindResult.Impossible impossible => new(impossible.Reason),
             _ => ActionOutcome.Ok,
         };

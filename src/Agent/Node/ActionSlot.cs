@@ -50,7 +50,7 @@ internal sealed class ActionSlot(Mailbox mailbox, InstanceObserver observer, Can
             {
                 ActionOutcome outcome = await ActionOutcome.OfAsync(() => work(action));
                 progress = "";
-                End(new(kind, outcome.Failure is null, outcome.Failure ?? "", BootClock.NowMs, context), () =>
+                End(new(kind, outcome.Failure is null, outcome.Failure ?? "", BootClock.NowMs, context) { TimedOut = outcome.TimedOut }, () =>
                 {
                     running = null;
                     after(outcome.Failure);

@@ -22,7 +22,7 @@ public sealed class QueryTimeout(TimeSpan limit, CancellationToken cancellation)
     /// <summary>Cancelled at the limit.</summary>
     public CancellationToken Token => source.Token;
 
-    /// <summary>Starts the limit, because the login has succeeded.</summary>
+    /// <summary>Starts the limit anew, after the login or after progress.</summary>
     internal void Start() => source.CancelAfter(limit);
 
     /// <inheritdoc/>

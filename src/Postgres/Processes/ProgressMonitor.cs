@@ -83,7 +83,8 @@ public sealed class ProgressMonitor : IDisposable
         }
     }
 
-    private static ProgressMonitor Start(int pid, ProgressLimit limit, Func<bool> hasAdvanced)
+    /// <summary>Watches work whose progress the caller measures.</summary>
+    internal static ProgressMonitor Start(int pid, ProgressLimit limit, Func<bool> hasAdvanced)
     {
         var monitor = new ProgressMonitor(pid, limit, hasAdvanced);
         _ = monitor.RunAsync();

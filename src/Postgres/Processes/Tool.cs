@@ -12,6 +12,9 @@ public sealed record ToolResult(ProcessExit? Exit, string Output, string? Error)
     /// <summary>Whether it ended with exit code 0.</summary>
     public bool IsSuccess => Exit is { IsSuccess: true };
 
+    /// <summary>Whether it was killed at a time limit.</summary>
+    public bool TimedOut { get; init; }
+
     /// <summary>For messages: exit status and the last lines.</summary>
     public string Describe()
     {
@@ -69,7 +72,8 @@ internal static class Tool
                 string text = output.IsCompletedSuccessfully ? output.Result : "";
                 return new(null, text, cancellation.IsCancellationRequested ? "cancelled"
                     : timeout is null ? $"{progress.Failure} and was killed"
-                    : $"timed out and was killed after {timeout.Value.TotalSeconds:F0} s");
+                    : $"timed out and was killed after {timeout.Value.TotalSeconds:F0} s")
+                { TimedOut = !cancellation.IsCancellationRequested };
             }
         }
     }

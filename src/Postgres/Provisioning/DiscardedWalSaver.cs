@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
@@ -23,14 +22,15 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
     /// <summary>The space that the copy leaves free, because the state directory is usually on PostgreSQL's disk.</summary>
     public long ReserveBytes { get; init; } = DefaultReserveBytes;
 
-    /// <summary>How long reading the WAL may take, and then how long copying it may take.</summary>
-    public TimeSpan StepLimit { get; init; } = TimeSpan.FromSeconds(30);
-
     /// <summary>Saves the WAL that is not in the history of the leader.</summary>
+    /// <exception cref="IOException">The leader did not answer in time, so the data must stay for another attempt.</exception>
     public async Task<DiscardedWal?> SaveAsync(PostgresAddress leader, VerifiedStopped proof, CancellationToken cancellation = default)
     {
         if (await ControlAsync(proof, cancellation) is not { } control) return null;
-        (LeaderInspection? source, string? error) = await LeaderInspection.ReadAsync(leader, settings, TimeSpan.FromSeconds(10), cancellation);
+        bool timedOut = false;
+        (LeaderInspection? source, string? error) = await LeaderInspection.ReadAsync(
+            leader, settings, TimeSpan.FromSeconds(10), cancellation, failure => timedOut = LeaderInspection.IsTimeout(failure));
+        if (timedOut) throw new IOException($"the WAL that would be discarded cannot be saved yet: {error}");
         return source?.SystemIdentifier == control.SystemIdentifier
             ? await SaveAsync(control, source.History, null, cancellation)
             : Unknown(control, source is null ? $"the leader's timeline history cannot be read: {error}" : $"{leader} belongs to a different cluster");
@@ -49,7 +49,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
             if (fork is null)
                 return Unknown(control, "the point of divergence is unknown, because the history files in pg_wal have no timeline in common with the leader");
             DiscardedWalScan scan = new(settings.DataDir, control);
-            scan.Run(fork, leader, StepLimit, cancellation);
+            scan.Run(fork, leader, cancellation);
             if (scan is { Ranges: [], Problem: null }) return null;
             lock (DiscardedWalStore.Changing) return Save(fork, scan, control.WalSegmentSizeBytes, cancellation);
         }
@@ -114,7 +114,7 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
         if (ranges.Count == 0) return null;
         if (settings.DiscardedWalMaxSize == 0) return "postgresql.discarded_wal.max_size is 0";
         string wal = Path.Combine(settings.DataDir, "pg_wal"), temporary = Path.Combine(directory, "copying");
-        long began = Stopwatch.GetTimestamp(), total = 0;
+        long total = 0;
         try
         {
             Create(directory);
@@ -125,7 +125,6 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
                 {
                     cancellation.ThrowIfCancellationRequested();
                     if ((total += segmentBytes) > settings.DiscardedWalMaxSize) return "the WAL is larger than postgresql.discarded_wal.max_size";
-                    if (Stopwatch.GetElapsedTime(began) > StepLimit) return $"copying was stopped after {StepLimit.TotalSeconds:F0} s";
                     if (new DriveInfo(directory).AvailableFreeSpace - segmentBytes < ReserveBytes)
                         return $"the file system of {store.Root} would have less than {ReserveBytes >> 20} MB free";
                     string name = Divergence.SegmentName(range.Timeline, at, segmentBytes);

@@ -27,12 +27,9 @@ internal sealed class DiscardedWalScan(string dataDir, ControlData control)
     /// <summary>Reads every timeline from the fork on, except for the parts that are in the leader's history.</summary>
     /// <param name="fork">The fork point.</param>
     /// <param name="leader">The leader's history; null when all WAL after the fork point is discarded.</param>
-    /// <param name="limit">After this time the scan ends with a problem.</param>
     /// <param name="cancellation">Ends the scan with an exception.</param>
-    internal void Run(TimelineFork fork, TimelineHistory? leader, TimeSpan limit, CancellationToken cancellation)
+    internal void Run(TimelineFork fork, TimelineHistory? leader, CancellationToken cancellation)
     {
-        using CancellationTokenSource timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        timeout.CancelAfter(limit);
         try
         {
             foreach (TimelineId timeline in timelines.From(fork.Timeline))
@@ -41,13 +38,9 @@ internal sealed class DiscardedWalScan(string dataDir, ControlData control)
                     leader is not null && (timeline == fork.Timeline || timelines.Fork(timeline, leader)?.Timeline == timeline) ? leader.EndOf(timeline)
                     : timeline == fork.Timeline ? fork.SwitchLsn
                     : timelines.History(timeline)?.Ancestors.LastOrDefault()?.SwitchPoint;
-                if (start is { } from) Read(timeline, from, timeout.Token);
+                if (start is { } from) Read(timeline, from, cancellation);
                 else Problem ??= $"{TimelineHistory.FileName(timeline)} is missing from pg_wal, so timeline {timeline} was not read";
             }
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            Problem ??= $"reading the WAL was stopped after {limit.TotalSeconds:F0} s";
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

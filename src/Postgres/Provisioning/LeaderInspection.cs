@@ -28,7 +28,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
 
     /// <summary>Asks the server as the rewind user.</summary>
     public static Task<(LeaderInspection? Leader, string? Error)> ReadAsync(
-        PostgresAddress address, PostgresSettings settings, TimeSpan limit, CancellationToken cancellation = default) =>
+        PostgresAddress address, PostgresSettings settings, TimeSpan limit, CancellationToken cancellation = default, Action<Exception>? failed = null) =>
         AskAsync(address, limit, cancellation, async timeout =>
     {
         await using LocalServer server = LocalServer.ForRewind(address, settings, limit);
@@ -60,7 +60,11 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
             if (history is null) return (null, $"{TimelineHistory.FileName(current)} on {address} is not a valid timeline history file");
         }
         return ((LeaderInspection?)new LeaderInspection(system, recovery, checkpoint, history) { MissingPrivileges = advice }, (string?)null);
-    });
+    }, failed);
+
+    /// <summary>Whether a failure says only that the server was too slow.</summary>
+    internal static bool IsTimeout(Exception failure) => failure is { InnerException: TimeoutException } || failure.GetBaseException()
+        is TimeoutException or SocketException { SocketErrorCode: SocketError.TimedOut } or PostgresException { SqlState: PostgresErrorCodes.QueryCanceled };
 
     private static async Task<(string[] Functions, string? Advice)> MissingPrivilegesAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {

@@ -2,6 +2,7 @@ using System.Text;
 using Npgsql;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -13,7 +14,7 @@ namespace Patroni.Raft.Postgres.Provisioning;
 internal static class RewindChecks
 {
     private const int Write = 2, NamedPaths = 5;
-    private static readonly TimeSpan ListingLimit = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan ListingStandstill = TimeSpan.FromMinutes(5);
 
     // The files that pg_rewind copies (manual, pg_rewind, "How It Works"). Reading zero bytes proves that the leader can open a file.
     private const string Listing = """
@@ -34,18 +35,26 @@ internal static class RewindChecks
     private sealed record SourceFile(long Size, string TablespaceLocation);
 
     /// <summary>Changes nothing. Returns the obstacle with its remedy, or null and the most bytes by which the rewind can grow the data.</summary>
-    internal static async Task<(string? Obstacle, long Growth)> RunAsync(PostgresAddress leader, PostgresSettings settings, CancellationToken cancellation)
+    internal static async Task<(string? Obstacle, long Growth)> RunAsync(
+        PostgresAddress leader, PostgresSettings settings, Action<string>? stalled, Action<Exception> failed, CancellationToken cancellation)
     {
-        (Dictionary<string, SourceFile>? source, string? error) = await LeaderInspection.AskAsync(leader, ListingLimit, cancellation, async timeout =>
+        var limit = new ProgressLimit($"the listing of files for pg_rewind on {leader}", ListingStandstill) { Report = stalled };
+        (Dictionary<string, SourceFile>? source, string? error) = await LeaderInspection.AskAsync(leader, ListingStandstill, cancellation, async timeout =>
         {
-            await using LocalServer server = LocalServer.ForRewind(leader, settings, ListingLimit);
+            await using LocalServer server = LocalServer.ForRewind(leader, settings, TimeSpan.Zero);
             await using NpgsqlConnection connection = await server.OpenAsync(timeout);
             await using NpgsqlCommand command = new(Listing, connection);
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
             Dictionary<string, SourceFile> files = [];
-            while (await reader.ReadAsync(timeout.Token)) files[Encoding.UTF8.GetString((byte[])reader[0])] = new(reader.GetInt64(1), reader.GetString(2));
+            int rows = 0;
+            using var monitor = ProgressMonitor.Start(connection.ProcessID, limit, () => Interlocked.Exchange(ref rows, 0) > 0);
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
+            while (await reader.ReadAsync(timeout.Token))
+            {
+                files[Encoding.UTF8.GetString((byte[])reader[0])] = new(reader.GetInt64(1), reader.GetString(2));
+                if (Interlocked.Increment(ref rows) == 1) timeout.Start();
+            }
             return ((Dictionary<string, SourceFile>?)files, (string?)null);
-        });
+        }, failed);
         if (source is null) return ($"the leader's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory", 0);
         Dictionary<string, FileSystemInfo> local = [];
         try

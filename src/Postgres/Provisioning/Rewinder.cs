@@ -25,7 +25,11 @@ public abstract record RewindResult
     /// <summary>It failed and may be tried again.</summary>
     /// <param name="Reason">One sentence.</param>
     /// <param name="DirectoryIsHalfDone">Whether files were changed: then it must be rewound again or recloned, never started.</param>
-    public sealed record Failed(string Reason, bool DirectoryIsHalfDone) : RewindResult;
+    public sealed record Failed(string Reason, bool DirectoryIsHalfDone) : RewindResult
+    {
+        /// <inheritdoc cref="ActionResult.TimedOut"/>
+        public bool TimedOut { get; init; }
+    }
     /// <summary>It will never work here: only a clone helps.</summary>
     public sealed record Impossible(string Reason) : RewindResult;
 }
@@ -39,6 +43,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 {
     private const long MaximumLogBytes = 4 << 20;
     private readonly ServerConfiguration configuration = new(settings);
+    private bool timedOut;
 
     /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
     public string LogFile => Path.Combine(settings.StateDirectory, "pg_rewind.log");
@@ -58,6 +63,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         proof.Require(settings.DataDir);
         permit.Require(DataTreatment.Rewind, DataIncarnation.Read(settings.DataDir, settings.Name));
         RewindResult result;
+        timedOut = false;
         try
         {
             StateDirectory.Create(settings.StateDirectory);
@@ -87,7 +93,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             DirectoryWork.Seal(settings.StateDirectory, settings.DataDir, FirstRewindError.Dated("pg_rewind was interrupted", unfinished.StartedAt));
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return new RewindResult.Impossible(error!);
-        (LeaderInspection? source, error) = await LeaderInspection.ReadAsync(leader, settings, TimeSpan.FromSeconds(10), cancellation);
+        (LeaderInspection? source, error) = await LeaderInspection.ReadAsync(leader, settings, TimeSpan.FromSeconds(10), cancellation, NoteFailure);
         if (source is null) return Fail($"cannot query the leader: {error}");
         if (source.SystemIdentifier != control.SystemIdentifier)
             return new RewindResult.Impossible(
@@ -113,7 +119,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             }
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
-        (string? refusal, long growth) = source.MissingPrivileges is { } grant ? (grant, 0) : await RewindChecks.RunAsync(leader, settings, cancellation);
+        (string? refusal, long growth) = source.MissingPrivileges is { } grant
+            ? (grant, 0)
+            : await RewindChecks.RunAsync(leader, settings, Stalled, NoteFailure, cancellation);
         if (refusal is not null) return Fail($"pg_rewind was not started: {refusal}");
         LogRewinding(settings.DataDir, why);
         if (!again && await PrepareAsync(leader, source.History, control, growth, cancellation) is { } failure) return Fail(failure);
@@ -122,7 +130,9 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 
     private DirectoryWork? Work() => DirectoryWork.Find(settings.StateDirectory, settings.DataDir);
 
-    private RewindResult.Failed Fail(string error) => new(FirstRewindError.Keep(settings, error), Work() is not null);
+    private RewindResult.Failed Fail(string error) => new(FirstRewindError.Keep(settings, error), Work() is not null) { TimedOut = timedOut };
+
+    private void NoteFailure(Exception failure) => timedOut = LeaderInspection.IsTimeout(failure);
 
     private string? Obstacle(ControlData control) =>
         DataDirectory.WasNeverStarted(settings.DataDir) ? "pg_rewind cannot process a copy that was never started; this "
@@ -199,6 +209,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         }
         if (DurableFile.LengthOf(LogFile) > MaximumLogBytes) DurableFile.Write(LogFile, "");
         await File.AppendAllTextAsync(LogFile, result.Output, CancellationToken.None);
+        timedOut = result.TimedOut;
         if (!result.IsSuccess) return Fail(error);
         return await FinishAsync(leader.ToString(), why, mark);
     }
@@ -278,6 +289,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         };
         ToolResult result = await Tool.RunAsync(recovery, cancellation: cancellation);
         await File.AppendAllTextAsync(LogFile, result.Output, CancellationToken.None);
+        timedOut = result.TimedOut;
         return result.IsSuccess ? null : $"crash recovery before pg_rewind failed ({result.Describe()}); its output is in {LogFile}";
     }
 

@@ -57,7 +57,7 @@ public static class DataPermits
             new DataVerdict.Granted(new(treatment, data?.Incarnation ?? default, reason) { IsRequested = defect == DataDefect.OperatorRequest });
 
         if (defect == DataDefect.OperatorRequest) return Grant(DataTreatment.Remove);
-        bool hasFailed = canRewind && view.Memory.Actions.Last is { Kind: ActionKind.Rewind, Succeeded: false } last
+        bool hasFailed = canRewind && view.Memory.Actions.Last is { Kind: ActionKind.Rewind, Succeeded: false, TimedOut: false } last
             && last.Context == ActionContexts.ContextOf(view.State);
         bool replacesAfterFailure = hasFailed && traits.UsePgRewind && traits.RemoveDataOnRewindFailure && !view.State.IsStandbyCluster;
         bool isExplained = defect switch

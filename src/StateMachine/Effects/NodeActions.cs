@@ -205,4 +205,8 @@ public sealed record UpgradeAction(UpgradeOrder Order) : NodeAction
 /// <param name="Reason">Why not.</param>
 /// <param name="EndedMs">When, CLOCK_BOOTTIME milliseconds.</param>
 /// <param name="Context">The leadership or claim under which it ran: the epoch's text, or the claim's index; empty otherwise.</param>
-public sealed record ActionResult(ActionKind Kind, bool Succeeded, string Reason, long EndedMs, string Context);
+public sealed record ActionResult(ActionKind Kind, bool Succeeded, string Reason, long EndedMs, string Context)
+{
+    /// <summary>Whether a rewind failed only because of a time limit, which says nothing against the data.</summary>
+    public bool TimedOut { get; init; }
+}

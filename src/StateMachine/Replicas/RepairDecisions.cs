@@ -47,8 +47,9 @@ internal static class RepairDecisions
     {
         if (RetryRules.TooSoonHere(view, ActionKind.Rewind))
         {
+            string why = view.Memory.Actions.Last is { TimedOut: true } ? "the attempt only timed out" : "remove_data_directory_on_rewind_failure is off";
             return Decision.Wait(NodeRule.RejoinRewindFailed, $"{RewindFailure(RetryRules.WhyLater(view, ActionKind.Rewind))}. The data is kept, because "
-                + $"remove_data_directory_on_rewind_failure is off; {HowToReclone(view)}");
+                + $"{why}; {HowToReclone(view)}");
         }
         if (!led.Checkpointed)
             return Decision.Wait(NodeRule.RejoinWaitCheckpoint, $"{permit.Reason}; waiting for the first checkpoint of {led.Lease.Holder} before pg_rewind");

@@ -71,6 +71,7 @@ public sealed class DataPermitTests
         NodeView view = View(cluster, A, 1, new() { RemoveDataOnRewindFailure = removes, RemoveDataOnDivergedTimelines = true });
         view = view.WithLastAction(new(ActionKind.Rewind, false, "no privilege", view.NowMs, ActionContexts.ContextOf(cluster.State)));
         Assert.Equal(expected, Treatment(cluster, view));
+        Assert.Null(Treatment(cluster, view.WithLastAction(view.Memory.Actions.Last! with { TimedOut = true })));
     }
 
     [Fact]
