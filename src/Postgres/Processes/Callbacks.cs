@@ -85,7 +85,7 @@ public sealed partial class Callbacks
                 superseded = place.Next is not null;
             }
             if (superseded) child.KillGroup();
-            var limit = ProgressLimit.OfCommand($"the callback {order.Name}", order.Settings, message => place.Stalled = message);
+            var limit = ProgressLimit.OfCommand($"the callback {order.Name}", message => place.Stalled = message);
             using var monitor = ProgressMonitor.OfProgram(child.Pid, limit);
             using CancellationTokenRegistration kill = monitor.Hung.Register(() => child.KillGroup());
             ProcessExit exit = await child.Exited;

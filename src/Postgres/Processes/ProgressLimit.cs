@@ -5,8 +5,8 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <param name="Standstill">The time without progress after which it counts as hung.</param>
 public sealed record ProgressLimit(string Name, TimeSpan Standstill)
 {
-    /// <summary>A user's command may wait for a service whose work cannot be seen from this host.</summary>
-    internal static readonly TimeSpan CommandStandstill = TimeSpan.FromHours(1);
+    /// <summary>A user's command may wait for a service whose work cannot be seen from this host, so it is only reported.</summary>
+    internal static readonly TimeSpan CommandStandstill = TimeSpan.MaxValue;
     private static readonly TimeSpan ToolStandstill = TimeSpan.FromMinutes(10);
 
     /// <summary>Gets a status message when the program stands still, and an empty one when that is over.</summary>
@@ -20,8 +20,7 @@ public sealed record ProgressLimit(string Name, TimeSpan Standstill)
         new(name, Longer(ToolStandstill, settings.PgCtlTimeout)) { Report = report };
 
     /// <summary>The limit of a user's command that no client waits for.</summary>
-    internal static ProgressLimit OfCommand(string name, PostgresSettings settings, Action<string>? report) =>
-        new(name, Longer(CommandStandstill, settings.PgCtlTimeout)) { Report = report };
+    internal static ProgressLimit OfCommand(string name, Action<string>? report) => new(name, CommandStandstill) { Report = report };
 
     /// <summary>The reason for a kill.</summary>
     public string Failure => $"{Name} made no progress for {Standstill.TotalSeconds:0.#} s";

@@ -89,10 +89,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
 
     private async Task<BootstrapResult> FinishAsync(CancellationToken cancellation)
     {
-        StopResult stop = await controller.StopAsync(StopMode.Fast, settings.PgCtlTimeout, cancellation);
-        if (stop is not StopResult.Stopped stopped)
-            return Abandon($"the new cluster did not stop cleanly within {settings.PgCtlTimeout.TotalSeconds:F0} s "
-                + $"(postgresql.pg_ctl_timeout){(stop is StopResult.Refused refused ? $": {refused.Reason}" : "")}");
+        (VerifiedStopped? proof, string failure) = await PrivateShutdown.RunAsync(controller, settings, Stalled, cancellation);
+        if (proof is null) return Abandon($"the new cluster did not stop cleanly: {failure}");
         (ControlData? control, string? error) = await DataDirectory.ReadControlDataAsync(settings, cancellation);
         if (control is null) return Abandon(error!);
         if (control.State != ClusterRunState.ShutDown) return Abandon($"PostgreSQL did not shut down cleanly at the end of the bootstrap (control file state: {NameText.Words(control.State)}); read the PostgreSQL log");
@@ -105,7 +103,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         AttachedDirectories.Learn(settings, control.SystemIdentifier, control.MajorVersion);
         DirectoryWork.Complete(settings.StateDirectory, settings.DataDir);
         LogDone(settings.DataDir, control.SystemIdentifier);
-        return new BootstrapResult.Done(control, incarnation, stopped.Proof);
+        return new BootstrapResult.Done(control, incarnation, proof);
     }
 
     private Task<string?> InitializeAsync(CancellationToken cancellation) =>
@@ -156,7 +154,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         (ChildSpec? spec, string? error) = CommandOf(method, settings.Scope, settings.DataDir, []);
         if (spec is null) return error;
         LogCustom(method.Name, method.Command);
-        var limit = ProgressLimit.OfCommand($"the bootstrap method {method.Name}", settings, Stalled);
+        var limit = ProgressLimit.OfCommand($"the bootstrap method {method.Name}", Stalled);
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {result.Describe()}";
@@ -239,13 +237,15 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         TimeSpan limit = restores ? StandstillLimit : settings.PgCtlTimeout;
         (DateTime, DateTime, (string, long)?) seen = default;
         long since = Stopwatch.GetTimestamp();
+        var activity = new ProcessActivity(postmaster.Pid, isServer: true);
         while (PostmasterPidFile.Read(settings.DataDir) is not { State: PostmasterState.Ready } file || file.Pid != postmaster.Pid)
         {
             if (postmaster.HasExited) return $"the new cluster stopped before it was ready: {await WhyNotReadyAsync(postmaster, TimeSpan.Zero, cancellation)}";
             // The WAL of a snapshot of a disk is there already: it may be applied for long before any of these files changes.
             (DateTime, DateTime, (string, long)?) now =
                 (File.GetLastWriteTimeUtc(control), Directory.GetLastWriteTimeUtc(wal), StartupProcess.Look(postmaster.Pid));
-            if (!now.Equals(seen)) (seen, since) = (now, Stopwatch.GetTimestamp());
+            // During the checkpoint at the end of recovery, only the checkpointer works.
+            if (!now.Equals(seen) || (!restores && activity.HasAdvanced())) (seen, since) = (now, Stopwatch.GetTimestamp());
             else if (Stopwatch.GetElapsedTime(since) > limit) return WhyGivenUp(restores, limit);
             await Task.WhenAny(postmaster.Exited, Task.Delay(TimeSpan.FromMilliseconds(100), cancellation));
             cancellation.ThrowIfCancellationRequested();
@@ -277,7 +277,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
             ToolResult result = await Tool.RunAsync(ChildSpec.OfUser(file, arguments) with
             {
                 WritesTo = settings.DataDir,
-                Progress = ProgressLimit.OfCommand("post_bootstrap", settings, Stalled),
+                Progress = ProgressLimit.OfCommand("post_bootstrap", Stalled),
                 Environment = new Dictionary<string, string>
                 { ["PGPASSFILE"] = passFile, ["PGOPTIONS"] = SessionOptions.Of(settings.DataDir) },
             }, cancellation: cancellation);

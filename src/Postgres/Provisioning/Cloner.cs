@@ -195,7 +195,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         // A spread checkpoint takes long, and pg_basebackup waits for it in silence.
         ProgressLimit limit = method.IsBaseBackup && spec.Arguments.Contains("--checkpoint=fast")
             ? ProgressLimit.OfTool("pg_basebackup", settings, Stalled)
-            : ProgressLimit.OfCommand($"the replica method {method.Name}", settings, Stalled);
+            : ProgressLimit.OfCommand($"the replica method {method.Name}", Stalled);
         if (method.IsBaseBackup) limit = limit with { HasAdvanced = copied.HasAdvanced };
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, onLine: line =>
         {

@@ -113,10 +113,12 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         string segment = (await server.ScalarAsync($"SELECT pg_catalog.pg_walfile_name('{new Lsn(end.Value - 1)}')", cancellation))!;
         var wal = new ArchivedWal(segment, end);
         string progress = $"""
-            SELECT CASE WHEN last_archived_wal COLLATE "C" >= '{segment}' THEN 'done' WHEN last_failed_time > '{begin}' THEN 'failed' ELSE '' END FROM pg_catalog.pg_stat_archiver
+            SELECT CASE WHEN last_archived_wal COLLATE "C" >= '{segment}' THEN 'done' WHEN last_failed_time > '{begin}' THEN 'failed' ELSE archived_count::text END
+            FROM pg_catalog.pg_stat_archiver
             """;
         using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(ArchiveLimit);
+        string? archived = null;
         try
         {
             while (true)
@@ -124,12 +126,14 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
                 string? state = await server.ScalarAsync(progress, limit.Token);
                 if (state == "done") return (wal, null);
                 if (state == "failed") return (wal, "archive_command fails: see the PostgreSQL log");
+                if (state != archived) limit.CancelAfter(ArchiveLimit);
+                archived = state;
                 await Task.Delay(Look, limit.Token);
             }
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            return (wal, $"{segment} is not archived after {ArchiveLimit.TotalMinutes:0} minutes");
+            return (wal, $"{segment} is not archived, and the archiver has finished no file for {ArchiveLimit.TotalMinutes:0} minutes");
         }
     }
 
@@ -182,8 +186,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         {
             return $"cannot update the users in the restored copy: {ErrorText.Of(e)}";
         }
-        if (await Controller.StopAsync(StopMode.Fast, settings.PgCtlTimeout, cancellation) is not StopResult.Stopped)
-            return $"the restored PostgreSQL did not stop within {settings.PgCtlTimeout.TotalSeconds:0} s";
+        if (await PrivateShutdown.RunAsync(Controller, settings, null, cancellation) is (null, var unstopped))
+            return $"the restored PostgreSQL did not stop: {unstopped}";
         ForgetDropped(spaces ?? "");
         MarkAsRestored();
         if (MoveWal() is { } unmoved) return unmoved;

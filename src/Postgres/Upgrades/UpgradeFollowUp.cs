@@ -6,7 +6,7 @@ namespace Patroni.Raft.Postgres.Upgrades;
 /// <summary>The work after a change of the major version, beside the running server.</summary>
 public static class UpgradeFollowUp
 {
-    private static readonly TimeSpan HookLimit = TimeSpan.FromMinutes(10);
+    private static readonly ProgressLimit HookLimit = new("post_upgrade", TimeSpan.FromMinutes(10));
 
     /// <summary>Runs <c>postgresql.post_upgrade</c>.</summary>
     /// <exception cref="IOException">It failed.</exception>
@@ -14,7 +14,8 @@ public static class UpgradeFollowUp
     {
         string[] arguments = [$"--scope={settings.Scope}", $"--role={(isPrimary ? "primary" : "replica")}", $"--old-version={change.From}",
             $"--new-version={change.To}", $"--old-datadir={change.OldDataDir}", $"--datadir={settings.DataDir}"];
-        if (await HookCommand.RunAsync(settings.PostUpgrade, HookLimit, cancellation, appended: arguments) is { } failure) throw new IOException(failure);
+        if (await HookCommand.RunAsync(settings.PostUpgrade, Timeout.InfiniteTimeSpan, cancellation, HookLimit, arguments) is { } failure)
+            throw new IOException(failure);
     }
 
     /// <summary>Rebuilds the planner statistics, and returns a line for each extension that can be updated.</summary>
@@ -33,7 +34,7 @@ public static class UpgradeFollowUp
                     $"--username={settings.Superuser.Username}", .. major >= 18 ? new[] { "--missing-stats-only" } : []],
                 WorkingDirectory = "/",
                 Environment = login.Environment,
-            }, TimeSpan.FromDays(1), cancellation: cancellation);
+            }, Timeout.InfiniteTimeSpan, cancellation: cancellation);
             cancellation.ThrowIfCancellationRequested();
             if (!result.IsSuccess) throw new IOException($"vacuumdb failed: {result.Describe()}");
         }

@@ -93,4 +93,14 @@ public sealed class ProgressMonitorTests : IDisposable
         Assert.True(After("101/900 kB (11%), 1/11 tablespaces"));
         Assert.Null(After("890/900 kB (98%), 11/11 tablespaces"));
     }
+
+    [Fact]
+    public void Silent_command_of_a_user_is_reported_and_never_killed()
+    {
+        string status = "";
+        using var monitor = new ProgressMonitor(1, ProgressLimit.OfCommand("restore", text => status = text), static () => false);
+        for (int second = 1; second <= 86_400; second++) monitor.Count(advanced: false);
+        Assert.NotEmpty(status);
+        Assert.False(monitor.Hung.IsCancellationRequested);
+    }
 }
