@@ -31,7 +31,7 @@ public sealed record OperationInfo(
     [Doc("The current step, or the last one.")] string Step,
     [Doc("The member that the step works on.")] string? Member = null,
     string? WaitingFor = null,
-    [Doc("When the step fails if it is not complete.")] string? Deadline = null,
+    [Doc("When the step fails if it is not complete. Without the parameter timeout, a step that makes progress continues.")] string? Deadline = null,
     [Doc("The members that the operation has re-cloned or is re-cloning.")] IReadOnlyList<string>? Recloned = null,
     string? Ended = null,
     [Doc("Why the operation ended, and the state that it left.")] string? Result = null,

@@ -13,15 +13,13 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <summary><c>demote-cluster</c> and <c>promote-cluster</c>: start the operation, and print its progress as patronictl does.</summary>
 internal static class ClusterRoleVerbs
 {
-    private const double DefaultSeconds = 300;
-
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
         root.Subcommands.Add(Demote(client, terminal));
         root.Subcommands.Add(Promote(client, terminal));
     }
 
-    private static Option<double?> Patience() => Values.Seconds("Stop waiting after this many seconds (default: 300)", "--timeout");
+    private static Option<double?> Patience() => Values.Seconds("Stop waiting after this many seconds (default: 300 without progress)", "--timeout");
 
     private static Command Demote(ClientOptionSet client, Terminal terminal)
     {
@@ -40,7 +38,7 @@ internal static class ClusterRoleVerbs
 
             var remote = new DemotionParameters(parsed.GetValue(host), parsed.GetValue(port), parsed.GetValue(restore), parsed.GetValue(slot));
             return RunAsync(client, parsed, parsed.GetValue(name), parsed.GetValue(check),
-                new(remote, parsed.GetValue(force), TimeSpan.FromSeconds(parsed.GetValue(patience) ?? DefaultSeconds)), terminal, stop);
+                new(remote, parsed.GetValue(force), parsed.GetValue(patience)), terminal, stop);
         });
         return command;
     }
@@ -55,7 +53,7 @@ internal static class ClusterRoleVerbs
         };
         var command = new Command("promote-cluster", "Promote cluster, make it run standalone") { name, force, patience, token, check };
         command.SetAction((parsed, stop) => RunAsync(client, parsed, parsed.GetValue(name), parsed.GetValue(check),
-            new(null, parsed.GetValue(force), TimeSpan.FromSeconds(parsed.GetValue(patience) ?? DefaultSeconds)) { Token = parsed.GetValue(token) }, terminal,
+            new(null, parsed.GetValue(force), parsed.GetValue(patience)) { Token = parsed.GetValue(token) }, terminal,
             stop));
         return command;
     }
@@ -98,9 +96,9 @@ internal static class ClusterRoleVerbs
     private static Task<OperationPlanResponse> StartAsync(
         OperationClient operations, ClusterView view, RoleChange wish, bool isCheck, CancellationToken cancellation) =>
         wish.Demotion is { } demotion
-            ? operations.StartAsync(view, DemotionParameters.Kind, demotion with { Timeout = wish.Patience.TotalSeconds },
+            ? operations.StartAsync(view, DemotionParameters.Kind, demotion with { Timeout = wish.Timeout },
                 OperationParameters.Default.DemotionParameters, isCheck, cancellation)
-            : operations.StartAsync(view, PromotionParameters.Kind, new(wish.Token, wish.Force, wish.Patience.TotalSeconds),
+            : operations.StartAsync(view, PromotionParameters.Kind, new(wish.Token, wish.Force, wish.Timeout),
                 OperationParameters.Default.PromotionParameters, isCheck, cancellation);
 
     /// <summary>Ctrl-C and SIGTERM cancel the operation. It continues if the terminal is lost or the process is killed.</summary>

@@ -49,7 +49,7 @@ internal static partial class RestartVerb
             if (isRolling)
             {
                 var goal = new RollingRestartParameters(parsed.GetValue(pending), parsed.GetValue(version), ClusterVerb.Scheduled(parsed.GetValue(scheduled)));
-                goal = goal with { Drain = Seconds(parsed, drain) ?? goal.Drain, Timeout = Seconds(parsed, timeout) ?? goal.Timeout };
+                goal = goal with { Drain = Seconds(parsed, drain) ?? goal.Drain, Timeout = Seconds(parsed, timeout) };
                 return await RollingRestart.RunAsync(cluster, view, goal, parsed.GetValue(check), parsed.GetValue(force), terminal, stop);
             }
 

@@ -8,9 +8,12 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <summary>A requested demotion or promotion of the cluster, and its progress as patronictl prints it.</summary>
 /// <param name="Demotion">The remote primary to follow; <c>null</c> for a promotion.</param>
 /// <param name="Force">Ask nothing.</param>
-/// <param name="Patience">How long to wait for the nodes.</param>
-internal sealed record RoleChange(DemotionParameters? Demotion, bool Force, TimeSpan Patience)
+/// <param name="Timeout">The seconds of <c>--timeout</c>, or null.</param>
+internal sealed record RoleChange(DemotionParameters? Demotion, bool Force, double? Timeout)
 {
+    /// <summary>How long to wait for agents that do not support operations.</summary>
+    public TimeSpan Patience => TimeSpan.FromSeconds(Timeout ?? 300);
+
     public bool IsDemotion => Demotion is not null;
 
     public string Verb => IsDemotion ? "demot" : "promot";

@@ -22,7 +22,7 @@ internal static class UpgradeVerbs
             Description = "The directory of the new programs on every member, if it is not the usual one",
             HelpName = "DIR"
         };
-        var timeout = new Option<string?>("--timeout") { Description = "How long each step may take (default: 30min)", HelpName = "SECONDS" };
+        var timeout = new Option<string?>("--timeout") { Description = "How long each step may take (default: 30min without progress)", HelpName = "SECONDS" };
         var (name, check, force) = (ClusterVerb.ClusterName(), OperationDisplay.Check(), ClusterVerb.Force());
 
         async Task<int> RunAsync<T>(ParseResult parsed, string kind, T parameters, JsonTypeInfo<T> json, string question, CancellationToken cancellation)
@@ -62,7 +62,7 @@ internal static class UpgradeVerbs
             if (!int.TryParse(parsed.GetValue(to), NumberStyles.None, CultureInfo.InvariantCulture, out int major))
                 throw new CliException("Name the new major version, as in 'upgrade --to 18', or use 'upgrade rollback' or 'upgrade finish'.");
             var goal = new UpgradeParameters(major, parsed.GetValue(reserve), parsed.GetValue(noReserve), parsed.GetValue(binDir));
-            return RunAsync(parsed, UpgradeParameters.Kind, goal with { Timeout = RestartVerb.Seconds(parsed, timeout) ?? goal.Timeout },
+            return RunAsync(parsed, UpgradeParameters.Kind, goal with { Timeout = RestartVerb.Seconds(parsed, timeout) },
                 OperationParameters.Default.UpgradeParameters, $"upgrade {{0}} to PostgreSQL {major}", stop);
         });
         root.Subcommands.Add(upgrade);

@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Memory;
@@ -53,6 +54,8 @@ public sealed record NodeMemory
     public TaskTracker? Task { get; init; }
     /// <summary>The wait that is reported when it lasts; null when there is none.</summary>
     public WaitTracker? Wait { get; init; }
+    /// <summary>The progress of the running operation, on the Raft leader.</summary>
+    public OperationProgress? Operation { get; init; }
     /// <summary>What the user's callbacks were told.</summary>
     public CallbackWatch Callbacks { get; init; } = CallbackWatch.None;
     /// <summary>Number of the last proposal.</summary>

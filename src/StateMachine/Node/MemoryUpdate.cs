@@ -2,6 +2,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -34,6 +35,7 @@ internal static class MemoryUpdate
             ArchiveFailover = ArchiveFailoverDecisions.Observe(known.ArchiveFailover, world),
             Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs,
                 StallLimits.LimitMs(world)),
+            Operation = world.Raft.LeadsGroup ? OperationProgress.Observe(known.Operation, new(world.State, world.UnixNowMs)) : null,
             Clients = known.Clients.Observe(world.State, now),
         };
     }

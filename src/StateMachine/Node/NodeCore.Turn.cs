@@ -47,7 +47,7 @@ public sealed partial class NodeCore
             foreach (RaftLeaderDuty duty in duties) outbox.Post(duty.Command);
             if (view is { StateIsCurrent: true, State.Operation: not null }
                 && !seen.Raft.UnderWay.Any(static command => command is AdvanceOperation or EndOperation)
-                && OperationRules.Due(new(view.State, view.UnixNowMs)) is { } move) outbox.Post(move);
+                && OperationRules.Due(new(view.State, view.UnixNowMs) { Progress = view.Memory.Operation }) is { } move) outbox.Post(move);
         }
         Decision decision = NodeDecisions.Decide(view);
         (ImmutableArray<Effect> effects, bool adopts) = PostDecided(outbox, view, decision.Effects);

@@ -11,9 +11,9 @@ namespace Patroni.Raft.StateMachine.Operations;
 /// <param name="Port">Its port.</param>
 /// <param name="RestoreCommand">The command that fetches its WAL.</param>
 /// <param name="PrimarySlotName">The replication slot on it.</param>
-/// <param name="Timeout">How long each step may take, in seconds.</param>
+/// <param name="Timeout">How long each step may take, in seconds; null for 300 s without progress.</param>
 public sealed record DemotionParameters(
-    string? Host = null, int? Port = null, string? RestoreCommand = null, string? PrimarySlotName = null, double Timeout = 300)
+    string? Host = null, int? Port = null, string? RestoreCommand = null, string? PrimarySlotName = null, double? Timeout = null)
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "demote-cluster";
@@ -37,6 +37,8 @@ internal sealed class DemotionPlanner() : OperationPlanner<DemotionParameters>(O
     public override string Kind => DemotionParameters.Kind;
 
     public override bool YieldsTo(string kind, Operation operation) => kind == Kind;
+
+    protected override bool HasTimeout(DemotionParameters parameters, OperationStep step) => parameters.Timeout is not null;
 
     protected override OperationPlan Plan(DemotionParameters parameters, PlanInput input)
     {
@@ -63,10 +65,10 @@ internal sealed class DemotionPlanner() : OperationPlanner<DemotionParameters>(O
         if (IsDemoted(state)) return new Succeed($"{state.Leader} is the standby leader");
         if (state.Leader is not { } leader) return new Wait("the cluster to have a leader");
         string detail = state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader);
-        if (!state.IsStandbyCluster) return new Wait($"{leader} to stop PostgreSQL{detail}");
+        if (!state.IsStandbyCluster) return new Wait($"{leader} to stop PostgreSQL{detail}", leader);
         return operation.Step.Name == Stop
             ? new Advance(operation.Step with { Name = Follow, Node = leader })
-            : new Wait($"{leader} to run as the standby leader{detail}");
+            : new Wait($"{leader} to run as the standby leader{detail}", leader);
     }
 
     public override OperationUndo Undo(Operation operation, ClusterState state) => state switch

@@ -54,6 +54,7 @@ internal static class MemberProgress
             { Reclones: true } => "finish its clone",
             _ => "restart PostgreSQL",
         };
-        return new OperationMove.Wait($"{task.Node} to {work}{Detail(state, task.Node)}");
+        Lsn replayed = state.Members.GetValueOrDefault(task.Node)?.Report.ReplayLsn ?? default;
+        return new OperationMove.Wait($"{task.Node} to {work}{Detail(state, task.Node)}", task.Node, replayed < task.Position ? replayed : default);
     }
 }

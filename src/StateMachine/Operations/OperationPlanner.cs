@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Operations;
 
@@ -13,6 +14,8 @@ public sealed record PlanInput(ClusterState State, long UnixNowMs)
 {
     /// <summary>At the start of an operation on a standby leader: its live position and the remote primary's. Null otherwise.</summary>
     public SiteFacts? Site { get; init; }
+    /// <summary>The progress of the running step; null if it is not known.</summary>
+    public OperationProgress? Progress { get; init; }
 }
 
 /// <summary>How an operation would start, or why it cannot.</summary>
@@ -50,7 +53,10 @@ internal abstract record OperationMove
     private OperationMove() { }
 
     /// <summary>Nothing can be done yet. <paramref name="For"/> continues the phrase "waiting for".</summary>
-    public sealed record Wait(string For) : OperationMove;
+    /// <param name="For">What is missing.</param>
+    /// <param name="On">The member whose work ends the wait, or null.</param>
+    /// <param name="Position">The member's WAL position, if the wait is for that position to advance.</param>
+    public sealed record Wait(string For, NodeName? On = null, Lsn Position = default) : OperationMove;
 
     public sealed record Advance(OperationStep Step, Command? With = null) : OperationMove;
 
@@ -75,6 +81,9 @@ internal abstract class OperationPlanner
     /// <summary>The next move. The caller enforces the step's deadline.</summary>
     public abstract OperationMove Next(Operation operation, PlanInput input);
 
+    /// <summary>Whether the operator gave a timeout, which then limits a step even while the step makes progress.</summary>
+    public abstract bool HasTimeout(Operation operation);
+
     /// <summary>The cancellation rule, which also applies after a failure or a timeout.</summary>
     public abstract OperationUndo Undo(Operation operation, ClusterState state);
 
@@ -96,20 +105,27 @@ internal abstract class OperationPlanner<TParameters>(JsonTypeInfo<TParameters> 
     /// <summary>The longest timeout of a step, in seconds: 30 days.</summary>
     protected const double LongestSeconds = 30 * 86_400;
 
+    /// <summary>How long a step may make no progress, in seconds.</summary>
+    private const double DefaultSeconds = 300;
+
     public sealed override OperationPlan Plan(string parameters, PlanInput input) =>
         Read(parameters, out string problem) is { } typed ? Plan(typed, input) : Invalid(problem);
 
     public sealed override OperationMove Next(Operation operation, PlanInput input) =>
         Read(operation.Parameters, out string problem) is { } typed ? Next(operation, typed, input) : new OperationMove.Fail(problem);
 
+    public sealed override bool HasTimeout(Operation operation) => Read(operation.Parameters, out _) is { } typed && HasTimeout(typed, operation.Step);
+
+    protected virtual bool HasTimeout(TParameters parameters, OperationStep step) => false;
+
     protected abstract OperationPlan Plan(TParameters parameters, PlanInput input);
 
     protected abstract OperationMove Next(Operation operation, TParameters parameters, PlanInput input);
 
-    protected static OperationPlan? CheckTimeout(double seconds) =>
-        seconds is > 0 and <= LongestSeconds ? null : Invalid($"timeout must be more than 0 and at most {LongestSeconds} seconds");
+    protected static OperationPlan? CheckTimeout(double? seconds) =>
+        seconds is null or (> 0 and <= LongestSeconds) ? null : Invalid($"timeout must be more than 0 and at most {LongestSeconds} seconds");
 
-    protected static long Milliseconds(double seconds) => (long)(seconds * 1000);
+    protected static long Milliseconds(double? seconds) => (long)((seconds ?? DefaultSeconds) * 1000);
 
     private string Required => string.Join(", ", json.Properties.Where(static property => property.IsRequired).Select(static property => property.Name));
 

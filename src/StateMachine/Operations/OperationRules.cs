@@ -52,7 +52,7 @@ public static class OperationRules
                 return next.With is not null && Rehearse(input.State, advance) is { IsAccepted: false } refusal
                     ? Stop(operation, input.State, OperationStatus.Failed, $"the step '{next.Step.Name}' was refused: {refusal.Reason}")
                     : advance;
-            case OperationMove.Wait wait when input.UnixNowMs >= operation.DeadlineUnixMs:
+            case OperationMove.Wait wait when input.UnixNowMs >= operation.DeadlineUnixMs && !IsExtended(operation, input):
                 string seconds = (operation.Step.TimeoutMs / 1000d).ToString("0.###", CultureInfo.InvariantCulture);
                 return Stop(operation, input.State, OperationStatus.Failed, $"timed out after {seconds} s while waiting for {wait.For}");
             default:
@@ -67,7 +67,10 @@ public static class OperationRules
     public static string WaitsFor(Operation operation, PlanInput input) =>
         operation.Status == OperationStatus.Running && MoveOf(operation, input) is OperationMove.Wait wait ? wait.For : "";
 
-    private static OperationMove MoveOf(Operation operation, PlanInput input) =>
+    private static bool IsExtended(Operation operation, PlanInput input) =>
+        input.UnixNowMs - input.Progress?.UnixMs < operation.Step.TimeoutMs && PlannerOf(operation.Kind)?.HasTimeout(operation) == false;
+
+    internal static OperationMove MoveOf(Operation operation, PlanInput input) =>
         PlannerOf(operation.Kind)?.Next(operation, input) ?? new OperationMove.Wait($"a Raft leader whose agent knows the operation '{operation.Kind}'");
 
     private static EndOperation Stop(Operation operation, ClusterState state, OperationStatus status, string reason)

@@ -10,8 +10,8 @@ namespace Patroni.Raft.StateMachine.Operations;
 /// <summary>The parameters of a standby cluster's promotion.</summary>
 /// <param name="Token">The token of the demoted cluster, whose WAL must arrive first; null to promote at once.</param>
 /// <param name="Force">Promote although a remote server does not answer. Without a token, also if one accepts writes or has more WAL.</param>
-/// <param name="Timeout">How long each step may take, in seconds.</param>
-public sealed record PromotionParameters(string? Token = null, bool Force = false, double Timeout = 300)
+/// <param name="Timeout">How long each step may take, in seconds; null for 300 s without progress.</param>
+public sealed record PromotionParameters(string? Token = null, bool Force = false, double? Timeout = null)
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "promote-cluster";
@@ -29,6 +29,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
     public static PatchConfig LeaveRemote(ClusterState state) => new("""{"standby_cluster":null}""", state.Config.Version);
 
     public override bool YieldsTo(string kind, Operation operation) => kind == DemotionParameters.Kind;
+
+    protected override bool HasTimeout(PromotionParameters parameters, OperationStep step) => parameters.Timeout is not null;
 
     protected override OperationPlan Plan(PromotionParameters parameters, PlanInput input)
     {
@@ -64,16 +66,19 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         {
             return state.Config.Settings.IsStandbyCluster
                 ? new Fail("standby_cluster was set again in the dynamic configuration")
-                : new Wait($"{leader} to become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}");
+                : new Wait($"{leader} to become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}",
+                    leader, state.Members.GetValueOrDefault(leader)?.Report.ReplayLsn ?? default);
         }
         if (DemotionToken.Parse(parameters.Token ?? "") is not { } token) return new Fail(PromotionRules.NoToken(parameters.Token ?? ""));
         SiteFacts site = Reported(state, leader);
         if (PromotionRules.WhyUnusable(token, site) is { } unusable) return new Fail(unusable);
         if (site.Timeline < token.Timeline || site.Received <= token.ShutdownLsn)
-            return new Wait($"{leader} to receive WAL past {token.ShutdownLsn} on timeline {token.Timeline} (it has {site.Received}); check the replication");
+            return new Wait($"{leader} to receive WAL past {token.ShutdownLsn} on timeline {token.Timeline} (it has {site.Received}); check the replication",
+                leader, site.Received);
         // Another member may have to be promoted if the leader fails right now.
         if (state.Members.Values.FirstOrDefault(member => CouldLead(member) && member.Report.ReachedLsn <= token.ShutdownLsn) is { } behind)
-            return new Wait($"{behind.Name} to receive WAL past {token.ShutdownLsn} (it has {behind.Report.ReachedLsn}); {leader} has all WAL");
+            return new Wait($"{behind.Name} to receive WAL past {token.ShutdownLsn} (it has {behind.Report.ReachedLsn}); {leader} has all WAL",
+                behind.Name, behind.Report.ReachedLsn);
         if (step.TaskOf(leader) is not { } task)
         {
             // The leader changed after the step began.

@@ -46,7 +46,7 @@ internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParamet
             if (state.RecordsPromotion(operation.Epoch, above: new(parameters.Timeline - 1))) return new Advance(new(Replicas, ReinitPlanner.CloneMs));
             return state.Leadership is Led led && led.Lease.Epoch != operation.Epoch
                 ? new Fail($"{led.Lease.Holder} was elected leader during the restore, and may not have the restored data. Check 'list'")
-                : new Wait($"{step.Node} to restart with the restored data");
+                : new Wait($"{step.Node} to restart with the restored data", step.Node);
         }
         if (state.Leadership is not Led current) return new Wait("the cluster to have a primary");
         Member[] behind =
@@ -57,7 +57,8 @@ internal sealed class RestorePlanner() : OperationPlanner<RestoreReplicasParamet
             return new Advance(step with { Node = stuck.Name, Tasks = step.Tasks.Add(task) });
         }
         if (behind.FirstOrDefault(member => step.TaskOf(member.Name)?.State != TaskState.Failed) is { } first)
-            return new Wait($"{first.Name} to follow timeline {current.Promotion.Timeline}{MemberProgress.Detail(state, first.Name)}");
+            return new Wait($"{first.Name} to follow timeline {current.Promotion.Timeline}{MemberProgress.Detail(state, first.Name)}",
+                first.Name, first.Report.ReplayLsn);
         return behind is [var failed, ..]
             ? new Fail($"{failed.Name}: {step.TaskOf(failed.Name)!.Reason}")
             : new Succeed($"every running member follows timeline {current.Promotion.Timeline}");

@@ -13,9 +13,9 @@ namespace Patroni.Raft.StateMachine.Operations;
 /// <param name="PgVersion">Restart the members whose PostgreSQL is older than this minor version.</param>
 /// <param name="Schedule">When to begin; null for now.</param>
 /// <param name="Drain">How long a replica fails its health checks before it restarts, in seconds.</param>
-/// <param name="Timeout">How long each step may take, in seconds.</param>
+/// <param name="Timeout">How long each step may take, in seconds; null for 300 s without progress.</param>
 public sealed record RollingRestartParameters(
-    bool Pending = false, string? PgVersion = null, DateTimeOffset? Schedule = null, double Drain = 10, double Timeout = 300)
+    bool Pending = false, string? PgVersion = null, DateTimeOffset? Schedule = null, double Drain = 10, double? Timeout = null)
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "rolling-restart";
@@ -30,6 +30,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
     private const string Scheduled = "scheduled", Inspect = "inspect", CatchUp = "catch-up", Drain = "drain", Restart = "restart", Switchover = "switchover";
 
     public override string Kind => RollingRestartParameters.Kind;
+
+    protected override bool HasTimeout(RollingRestartParameters parameters, OperationStep step) => parameters.Timeout is not null;
 
     protected override OperationPlan Plan(RollingRestartParameters parameters, PlanInput input)
     {
@@ -63,12 +65,17 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             step = step with { Node = null, Drains = false, Tasks = [] };
         if (MemberProgress.AwaitTasks(step with { Tasks = step.Tasks.RemoveAll(task => IsExcluded(state, task)) }, state) is { } tasks) return tasks;
         if (WhyNotNow(state) is { } obstacle)
-            return new Wait(step.Name == Switchover ? $"the switchover from {step.Node} to finish" : $"the cluster to be ready ({obstacle})");
+        {
+            return step.Name == Switchover && state.Leader is { } holder
+                ? new Wait($"the switchover from {step.Node} to finish{MemberProgress.Detail(state, holder)}", holder)
+                : new Wait(step.Name == Switchover ? $"the switchover from {step.Node} to finish" : $"the cluster to be ready ({obstacle})");
+        }
         var order = new RollingRestartOrder(state, parameters, step.Done);
         OperationStep next = step with { TimeoutMs = Milliseconds(parameters.Timeout), Tasks = [] };
         if (step.Name == Switchover && step.Node == state.Leader) return new Fail($"the switchover from {step.Node} failed: {WhyNoSwitchover(operation, state)}");
         if (step.Name is Scheduled or Restart or Switchover) return new Advance(Verify(next with { Name = Inspect }, order, default));
-        if (WhyUnhealthy(state, order) is { } unhealthy) return new Wait($"every member to be healthy: {unhealthy}");
+        if (order.Members.FirstOrDefault(member => MemberProgress.WhyUnhealthy(state, member) is not null) is { } unhealthy)
+            return new Wait($"every member to be healthy: {WhyUnhealthy(state, order)}", unhealthy.Name, unhealthy.Report.ReplayLsn);
         return step.Name switch
         {
             Inspect => new Advance(Verify(next with { Name = CatchUp }, order, Lsn.Max(order.Leader.Report.WriteLsn, order.Leader.Report.ReplayLsn))),

@@ -23,10 +23,15 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
     /// <summary>The least time that the standbys get for the shutdown checkpoint and the manifest. Clients wait meanwhile.</summary>
     private const long CopyMs = 10_000;
 
+    private const double StepSeconds = 1800;
+
     public override string Kind => onlyChecks ? UpgradeParameters.CheckKind : UpgradeParameters.Kind;
 
     public override bool YieldsTo(string kind, Operation operation) =>
         operation.Step.Name is Start or UpgradeSettling.Step && kind is UpgradeRollbackParameters.Kind;
+
+    protected override bool HasTimeout(UpgradeParameters parameters, OperationStep step) =>
+        parameters.Timeout is not null && step.Name != UpgradeSettling.Step;
 
     protected override OperationPlan Plan(UpgradeParameters parameters, PlanInput input)
     {
@@ -56,7 +61,7 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
             return NotReady("commits would block after the upgrade, because synchronous_mode_strict is on and no standby other than the reserve can be "
                 + "synchronous. Add a standby, or use --no-reserve");
 
-        var first = new OperationStep(Check, Milliseconds(parameters.Timeout))
+        var first = new OperationStep(Check, Milliseconds(parameters.Timeout ?? StepSeconds))
         { Tasks = [.. state.Members.Keys.Select(static node => new MemberTask(node, TaskKind.PrepareUpgrade))] };
         return new OperationPlan.Ready(first, [.. UpgradeRequest.Describe(state, parameters)])
         {
@@ -138,7 +143,8 @@ internal sealed class UpgradePlanner(bool onlyChecks) : OperationPlanner<Upgrade
             new(led.Promotion.Timeline, converted.Position), converted.Result.Position,
             [.. proven.Select(static task => new SyncMember(task.Node, task.Result.Incarnation))],
             parameters.Reserve is { } name ? new NodeName(name) : null, parameters.BinDir, undo);
-        return new Advance(new(Start, Milliseconds(parameters.Timeout)) { Node = led.Lease.Holder }, new CommitUpgrade(led.Lease.Epoch, upgrade, patch));
+        return new Advance(new(Start, Milliseconds(parameters.Timeout ?? StepSeconds)) { Node = led.Lease.Holder },
+            new CommitUpgrade(led.Lease.Epoch, upgrade, patch));
     }
 
     private static OperationMove AfterCommit(OperationStep step, UpgradeParameters parameters, ClusterState state) =>

@@ -12,9 +12,9 @@ namespace Patroni.Raft.StateMachine.Operations;
 /// <param name="Reserve">The standby that keeps the old version; null lets the planner choose.</param>
 /// <param name="NoReserve">Upgrade every standby, so that no rollback is possible after the commit.</param>
 /// <param name="BinDir">The directory of the new programs on every node; null for the usual places.</param>
-/// <param name="Timeout">How long each step up to the start of the new primary may take, in seconds.</param>
+/// <param name="Timeout">How long each step up to the start of the new primary may take, in seconds; null for 30 minutes without progress.</param>
 /// <param name="From">The old major version. The planner fills it in.</param>
-public sealed record UpgradeParameters(int To, string? Reserve = null, bool NoReserve = false, string? BinDir = null, double Timeout = 1800, int From = 0)
+public sealed record UpgradeParameters(int To, string? Reserve = null, bool NoReserve = false, string? BinDir = null, double? Timeout = null, int From = 0)
 {
     /// <summary>The kinds of the operations.</summary>
     public const string Kind = "upgrade", CheckKind = "upgrade-check";

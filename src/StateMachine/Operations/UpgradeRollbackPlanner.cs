@@ -9,8 +9,8 @@ using static Patroni.Raft.StateMachine.Operations.OperationMove;
 namespace Patroni.Raft.StateMachine.Operations;
 
 /// <summary>The parameters of the rollback of a major upgrade.</summary>
-/// <param name="Timeout">How long the stop of the primary and the promotion of the reserve may each take, in seconds.</param>
-public sealed record UpgradeRollbackParameters(double Timeout = 300)
+/// <param name="Timeout">How long the stop of the primary and the promotion of the reserve may each take, in seconds; null for 300 s without progress.</param>
+public sealed record UpgradeRollbackParameters(double? Timeout = null)
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "upgrade-rollback";
@@ -31,6 +31,9 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
 
     /// <summary>Without room for the clones, the rollback can only end after the new version's data has been removed.</summary>
     public override bool YieldsTo(string kind, Operation operation) => operation.Step.Name == UpgradeSettling.Step && kind == UpgradeFinishParameters.Kind;
+
+    protected override bool HasTimeout(UpgradeRollbackParameters parameters, OperationStep step) =>
+        parameters.Timeout is not null && step.Name != UpgradeSettling.Step;
 
     protected override OperationPlan Plan(UpgradeRollbackParameters parameters, PlanInput input)
     {

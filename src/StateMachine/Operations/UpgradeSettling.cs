@@ -16,7 +16,8 @@ internal static class UpgradeSettling
         if (state.Leadership is not Led { Lease.Holder: var leader })
             return new Wait((state.Leader ?? (upgrade.IsRolledBack ? upgrade.Reserve : null)) is { } elected
                 ? $"{elected} to start PostgreSQL {upgrade.Major}{MemberProgress.Detail(state, elected)}"
-                : $"a leader. 'patroni-raft explain' shows why there is none{(upgrade.KeptReserve is null ? "" : ", and 'upgrade rollback' returns to the old version")}");
+                : $"a leader. 'patroni-raft explain' shows why there is none{(upgrade.KeptReserve is null ? "" : ", and 'upgrade rollback' returns to the old version")}",
+                state.Leader);
         if (step.Name != Step || (analyzes && step.Node != leader && step.Tasks.Any(static task => task is { Kind: TaskKind.Analyze, IsOpen: true })))
         {
             return new Advance(new(Step, ReinitPlanner.CloneMs)

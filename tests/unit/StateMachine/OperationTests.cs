@@ -285,4 +285,34 @@ public sealed class OperationTests
         }
         Assert.Equal(!force, cluster.State.Config.Settings.IsStandbyCluster);
     }
+
+    [Theory]
+    [InlineData("{}", "checkpoint", 1300)]
+    [InlineData("{}", "replay", 1300)]
+    [InlineData("{}", "stalled", 300)]
+    [InlineData("{}", "retries", 300)]
+    [InlineData("""{"timeout":500}""", "checkpoint", 500)]
+    public void Default_limit_counts_from_the_last_progress(string parameters, string work, int failsAfter)
+    {
+        TestCluster cluster = Cluster(members: "a b");
+        Start(cluster, Rolling, parameters);
+        foreach (MemberTask task in cluster.State.Operation!.Step.Tasks)
+            cluster.Accept(new ReportTask(new(task.Node, cluster.State.Members[task.Node].Report), task.Index, TaskState.Done, ""));
+        cluster.Accept(Due(cluster)!);
+        OperationProgress? progress = null;
+        int seconds = 0;
+        for (; seconds < 5000; seconds += 10, cluster.ClockMs += 10_000)
+        {
+            bool works = seconds <= 1000 && work != "replay" && (work != "retries" || seconds % 30 == 0);
+            Report(cluster, B, report => report with
+            {
+                ActionProgress = works ? "running a checkpoint" : "",
+                ReplayLsn = new(work == "replay" ? (ulong)Math.Min(seconds, 1000) / 2 : 1),
+                Problems = ProblemList.Of(new MemberProblem(ProblemCodes.CommandStalled, work == "stalled" ? "no progress" : "")),
+            });
+            progress = OperationProgress.Observe(progress, new(cluster.State, cluster.NowMs));
+            if (OperationRules.Due(new(cluster.State, cluster.NowMs) { Progress = progress }) is EndOperation) break;
+        }
+        Assert.Equal(failsAfter, seconds);
+    }
 }
