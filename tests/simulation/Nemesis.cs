@@ -217,6 +217,14 @@ internal sealed partial class Nemesis(World world)
     private void KillAgentOnly(SimNode node)
     {
         if ((!node.Guard.IsThere && world.Options.Mutation is not (Mutation.AgentKilledWithoutGuard or Mutation.GuardNotRestored)) || !node.AgentUp) return;
+        if (world.Options.Mutation == Mutation.None && world.Now % 2 == 0)
+        {
+            Say($"the agent of {node.Name} is asked to restart");
+            node.RestartMs = 8_000;
+            node.Wake();
+            world.After(3_000, () => node.RestartMs = null);
+            return;
+        }
         Say($"only the agent of {node.Name} is killed");
         node.KillAgent();
         if (node.Guard.IsThere && world.Rng.Chance(0.3)) node.Pg.KillPostmaster(true);

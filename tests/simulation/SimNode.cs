@@ -112,6 +112,7 @@ internal sealed class SimNode : SimHost
         Proposer = world.Rng.Next() >> 1;
         sequence = 0;
         startedMs = LocalMs;
+        RestartMs = null;
         executor.Forget();
         awaited.Forget();
         names.Forget();
@@ -130,6 +131,9 @@ internal sealed class SimNode : SimHost
         world.Trace.Add(world.Now, Name.Value, $"agent starts at entry {Log.Applied}");
         Wake();
     }
+
+    /// <inheritdoc cref="AgentObservation.RestartMs"/>
+    public long? RestartMs { get; set; }
 
     public override void Wake()
     {
@@ -234,6 +238,7 @@ internal sealed class SimNode : SimHost
             ShutdownRequested = ShutdownRequested,
             ShutdownAtMs = shutdownAtMs = ShutdownRequested ? shutdownAtMs ?? now : null,
             StartedMs = startedMs,
+            RestartMs = RestartMs,
             Clocks = ReadClocks(now),
         },
         Request = new()
@@ -377,6 +382,11 @@ internal sealed class SimNode : SimHost
                 throw new InvariantViolation("j", $"{Name} ends with an error: {LastDecision?.Reason}");
             case EndAgent:
                 KillAgent();
+                break;
+            case RestartAgent:
+                KillAgent();
+                // Sometimes later than the extended lease ends.
+                world.After(world.Rng.Between(50, 20_000), StartAgent);
                 break;
             case SetNames order:
                 names.Set(order);

@@ -38,6 +38,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
 
     public long? Turn()
     {
+        // Another turn could shorten the lease that covers the restart, or begin an action.
+        if (voter.Restart.IsGranted) return null;
         long now = BootClock.NowMs;
         AppliedCluster applied = voter.Cluster.Current;
         // Before the mailbox: the core knows of every end that is older than the look.
@@ -151,6 +153,11 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             case EndAgent end:
                 if (!ended.Task.IsCompleted) LogEnding(parts.Log, end.IsError ? "see the reason above" : "shutdown requested");
                 ended.TrySetResult(end.IsError ? 1 : 0);
+                break;
+            case RestartAgent:
+                if (!voter.Restart.Grant()) break;
+                parts.Watchdog.CoverRestart(view.Lease);
+                ended.TrySetResult(0);
                 break;
             case RunUpgradeJob job:
                 parts.Upgrades.Keep(job.Order, parts.Instance, view.State);

@@ -129,6 +129,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             {
                 ShutdownRequested = shutdownAtMs is not null,
                 ShutdownAtMs = shutdownAtMs,
+                RestartMs = voter.Restart.RestartMs,
                 StartedMs = voter.StartedMs,
                 Clocks = ReadClocks(),
             },

@@ -30,6 +30,7 @@ internal sealed class Voter : IDisposable
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
         addresses = new(cluster);
+        Restart = new(this);
         Votes = new(configuration, raft, Self, loggers.CreateLogger<VoteManager>(), Ending);
         cluster.Changed += Mailbox.Wake;
         configuration.Reloaded += UsePasswords;
@@ -50,6 +51,7 @@ internal sealed class Voter : IDisposable
     public RaftNode Raft { get; }
     public Proposer Proposer { get; }
     public VoteManager Votes { get; }
+    public AgentRestart Restart { get; }
     public CertificateWatch Certificates { get; }
     public DiskProbe RaftProbe { get; }
     public Mailbox Mailbox { get; } = new();

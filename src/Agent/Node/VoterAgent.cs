@@ -49,6 +49,9 @@ public abstract partial class VoterAgent : ISecretsCheck, ILocalNode
     /// <inheritdoc/>
     public virtual PostgresSettings? Postgres => null;
 
+    /// <summary>Restarts this agent without PostgreSQL.</summary>
+    public AgentRestart AgentRestart => Voter.Restart;
+
     /// <summary>The certificates that this node shows.</summary>
     public CertificateWatch Certificates => Voter.Certificates;
 

@@ -63,6 +63,7 @@ internal sealed partial class WitnessDriver : IDriver
             if (effect is ConfirmName) voter.Raft.ConfirmName(voter.Self.Value);
             if (effect is Proposal proposal) voter.Proposer.Post(proposal, ProposalTimeout, voter.Mailbox.Wake);
         }
+        if (voter.Restart.Grant()) End();
         snapshot = MakeSnapshot();
         return output.WakeAtMs;
     }

@@ -215,6 +215,14 @@ public sealed class RaftOperations(RaftNode raft, ReplicatedCluster cluster, Pro
         return outcome.IsAccepted ? null : outcome.Reason;
     }
 
+    /// <summary>Whether the other voters that answer now are a majority.</summary>
+    internal async Task<bool> HaveOthersQuorumAsync(CancellationToken cancellation)
+    {
+        var voters = raft.GetStatus().Members;
+        VoterContact[] others = await Task.WhenAll(voters.Where(static voter => !voter.IsSelf).Select(voter => ContactAsync(voter.EndPoint, cancellation)));
+        return others.Count(static other => other is (_, not null)) > voters.Length / 2;
+    }
+
     /// <summary>Asks a voter now. The time of the last heartbeat would hide a failure of the last seconds.</summary>
     private async Task<VoterContact> ContactAsync(EndPoint voter, CancellationToken cancellation)
     {

@@ -76,6 +76,14 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
     /// <summary>When the last moment comes at which it may be kept alive, CLOCK_BOOTTIME milliseconds; null when it does not run.</summary>
     public long? LastKeepAliveMs(HeldLease lease) => device is null ? null : lease.DeadlineMs - (timeout.Actual * 1000L);
 
+    /// <summary>Lets it run without keepalives until the lease ends. A device that cannot wait so long is stopped, and the guard remains.</summary>
+    public void CoverRestart(HeldLease? lease)
+    {
+        if (device is null || lease is null) return;
+        int seconds = (int)((lease.DeadlineMs - BootClock.NowMs) / 1000) - 1;
+        if (seconds > timeout.Actual && (device.SetTimeout(seconds).Seconds != seconds || device.KeepAlive() is not null)) Disable();
+    }
+
     /// <summary>Stops it: nothing is writable any more.</summary>
     public void Disable()
     {

@@ -33,6 +33,8 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(RaftIdentityResponse))]
 [JsonSerializable(typeof(RaftMembersResponse))]
 [JsonSerializable(typeof(SecretsResponse))]
+[JsonSerializable(typeof(AgentResponse))]
+[JsonSerializable(typeof(AgentRestartRequest))]
 [JsonSerializable(typeof(RemoveClusterRequest))]
 [JsonSerializable(typeof(FailsafeRequest))]
 [JsonSerializable(typeof(SwitchoverRequest))]

@@ -151,6 +151,13 @@ internal static class RouteTable
         Route("POST", "/reload", Operator, OperationEndpoints.Reload)
             .About("Reload the configuration file and the certificates.")
             .Returns(202, "Accepted.").Returns(503, "The reload failed. The body gives the cause."),
+        Route("GET", "/agent", Open, AgentEndpoints.Get)
+            .About("The version of this node's agent, and whether the agent has finished its start.")
+            .Returns<AgentResponse>("The running agent."),
+        Route("POST", "/agent/restart", Operator, AgentEndpoints.Restart)
+            .About("Replace this node's agent by the installed program. PostgreSQL keeps running.")
+            .Takes<AgentRestartRequest>(isRequired: false)
+            .Returns(202, "The agent is restarting.").Returns(Invalid).Returns(409, "The agent keeps running. The body gives the cause."),
         Route("POST", "/reinitialize", Operator, OperationEndpoints.Reinitialize)
             .About("Re-clone this replica.")
             .Takes<ReinitializeRequest>(isRequired: false)

@@ -87,6 +87,7 @@ public static class CommandLine
         ConfigVerbs.AddTo(root, client, terminal);
         EditConfigVerb.AddTo(root, client, terminal);
         ReloadVerb.AddTo(root, client, terminal);
+        RestartAgentVerb.AddTo(root, client, terminal);
         SecretsVerb.AddTo(root, client, terminal);
         RestartVerb.AddTo(root, client, terminal);
         ReinitVerb.AddTo(root, client, terminal);

@@ -16,6 +16,7 @@ internal static class HelpExamples
         "token --ttl 15m --uses 1",
         "doctor",
         "doctor --bundle",
+        "restart-agent node1",
         "run /etc/patroni-raft/main.yml",
         "run cluster.yml --name node1",
         "witness /etc/patroni-raft/main.yml",

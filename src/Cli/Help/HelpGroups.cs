@@ -14,7 +14,7 @@ internal static class HelpGroups
         ("Change the configuration", ["show-config", "edit-config", "reload", "secrets"]),
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
         ("Test failover on this machine", ["sandbox"]),
-        ("Maintain members", ["restart", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
+        ("Maintain members", ["restart", "restart-agent", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),
         ("Recover from a disaster", ["restore", "dr", "demote-cluster", "promote-cluster"]),
     ];

@@ -10,6 +10,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Telemetry;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
 using Patroni.Raft.Raft.Node;
@@ -29,11 +30,22 @@ public static class NodeHost
     /// </summary>
     private const int PromptThreads = 32;
 
+    /// <summary>Stands for the exit code of an agent that ended in order to run again.</summary>
+    private const int Restarts = -1;
+
     /// <summary>Descriptors that this process may have.</summary>
     private static long Descriptors => DescriptorLimit.Raise();
 
     /// <summary>Runs until the node is asked to stop or stops itself; returns the program's exit code.</summary>
     public static async Task<int> RunAsync(ConfigurationStore configuration, NodeSignals signals)
+    {
+        var program = new OwnProgram();
+        int code = await RunOnceAsync(configuration, signals, program);
+        if (code != Restarts) return code;
+        return signals.Stop.IsCancellationRequested ? 0 : throw new CliException(program.Execute().Message);
+    }
+
+    private static async Task<int> RunOnceAsync(ConfigurationStore configuration, NodeSignals signals, OwnProgram program)
     {
         NodeConfiguration node = configuration.Current;
         DescriptorLimit.Raise();
@@ -70,10 +82,10 @@ public static class NodeHost
                 await waiting.HandOverAsync();
                 await using var hook = new EventHook(configuration, cluster, loggers.CreateLogger<EventHook>());
                 int? code = node.IsWitness
-                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager)
-                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager);
+                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program)
+                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program);
                 isStuck = code is null;
-                manager.Stopping();
+                if (code != Restarts) manager.Stopping();
                 if (raft.Begun.IsFaulted) await raft.Begun;
                 return code ?? 1;
             }
@@ -143,11 +155,11 @@ public static class NodeHost
     /// <returns>The exit code; null for an agent that was given up, and still runs.</returns>
     private static async Task<int?> RunDataAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager)
+        ServiceManager manager, OwnProgram program)
     {
         // Making the agent reads the data directory already.
         Task<NodeAgent> made = Task.Run(() => new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog));
-        Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager));
+        Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager, program));
         await ((Task)running.WaitAsync(signals.Stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         for (long askedMs = BootClock.NowMs; !running.IsCompleted; await Task.WhenAny(running, Task.Delay(StuckLook)))
         {
@@ -160,30 +172,35 @@ public static class NodeHost
     }
 
     private static async Task<int> ServeAsync(
-        NodeAgent made, ConfigurationStore configuration, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, ServiceManager manager)
+        NodeAgent made, ConfigurationStore configuration, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, ServiceManager manager,
+        OwnProgram program)
     {
         await using NodeAgent agent = made;
+        agent.AgentRestart.CheckProgram = program.CheckAsync;
         await using ApiHost api = await ApiHost.StartAsync(agent, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
             raft.SharedPort);
         Watch(agent.Certificates, configuration, api);
         Connect(agent, api, signals, loggers, manager);
         await using var exporter = new MetricsExporter(api, () => configuration.Current.OpenTelemetry, loggers.CreateLogger<MetricsExporter>());
         using CancellationTokenRegistration stop = signals.Stop.Register(agent.RequestShutdown);
-        return await agent.RunAsync();
+        int code = await agent.RunAsync();
+        return agent.AgentRestart.IsGranted ? Restarts : code;
     }
 
     private static async Task<int> RunWitnessAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager)
+        ServiceManager manager, OwnProgram program)
     {
         await using var witness = new WitnessAgent(configuration, cluster, raft, loggers, backlog);
+        witness.AgentRestart.CheckProgram = program.CheckAsync;
         await using ApiHost api = await ApiHost.StartAsync(witness, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
             raft.SharedPort);
         Watch(witness.Certificates, configuration, api);
         Connect(witness, api, signals, loggers, manager);
         await using var exporter = new MetricsExporter(api, () => configuration.Current.OpenTelemetry, loggers.CreateLogger<MetricsExporter>());
         using CancellationTokenRegistration stop = signals.Stop.Register(witness.RequestShutdown);
-        return await witness.RunAsync();
+        int code = await witness.RunAsync();
+        return witness.AgentRestart.IsGranted ? Restarts : code;
     }
 
     private static void Watch(CertificateWatch certificates, ConfigurationStore configuration, ApiHost api) => certificates.Add(

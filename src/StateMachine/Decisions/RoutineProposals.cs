@@ -40,14 +40,16 @@ public static class RoutineProposals
         bool doubted = memory.RenewedAtMs < view.LeaseDoubtedSinceMs && view.NowMs - memory.RenewedAtMs >= DoubtIntervalMs;
         // The last one did not get into the log, and nobody tries it any more: there may be a quorum again.
         bool isLost = view.Observed.Raft.Timers.LeaseAtMs < memory.RenewedAtMs && view.NowMs - memory.RenewedAtMs > settings.RetryTimeoutMs;
-        if (!first && !doubted && !isLost && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && unbounded == lease.Unbounded) return null;
+        long ttlMs = AgentRestartDecisions.TtlMs(view);
+        bool hasTerms = unbounded == lease.Unbounded && (ttlMs == settings.TtlMs || ttlMs == lease.TtlMs);
+        if (!first && !doubted && !isLost && view.NowMs - memory.RenewedAtMs < settings.RenewalIntervalMs && hasTerms) return null;
         Lsn last = view.Server switch
         {
             PrimaryServer primary => primary.WriteLsn,
             StandbyServer standby when view.State.IsStandbyCluster => standby.ReachedLsn,
             _ => lease.KnownLsn,
         };
-        return new(lease.Epoch, view.Self, settings.TtlMs, unbounded, last, SlotPositions.Of(view, lease)) { LastRenewalIndex = lease.LastRenewalIndex };
+        return new(lease.Epoch, view.Self, ttlMs, unbounded, last, SlotPositions.Of(view, lease)) { LastRenewalIndex = lease.LastRenewalIndex };
     }
 
     /// <summary>

@@ -115,3 +115,6 @@ public sealed record RunAction(NodeAction Action) : Effect
 /// <param name="StandstillMs">After this time without progress the preparation ends, and PostgreSQL keeps running.</param>
 /// <param name="EndsArchiver">Whether the archiver is then asked to finish its file, and to begin no other.</param>
 public sealed record PrepareStop(long StandstillMs, bool EndsArchiver) : Effect;
+
+/// <summary>Replace the agent by a new run of the installed program, and leave PostgreSQL and the guard running.</summary>
+public sealed record RestartAgent : Effect;

@@ -11,4 +11,6 @@ public sealed record AgentObservation
     public bool ShutdownRequested { get; init; }
     /// <summary>When it was told so, CLOCK_BOOTTIME milliseconds; null when it was not.</summary>
     public long? ShutdownAtMs { get; init; }
+    /// <summary>The time that a requested restart of the agent may take, in milliseconds; null without a request.</summary>
+    public long? RestartMs { get; init; }
 }

@@ -57,6 +57,8 @@ public sealed partial class WaitingRuleTests
         "stop.preparing", "stop.await-standbys", "shutdown.archive",
         // A reload that fails is a configuration problem.
         "recovery.resume-archive",
+        // The request is withdrawn after 30 s.
+        "shutdown.restart",
     ];
 
     public static TheoryData<string> Bounded => [.. WaitingCases.Bounded.Keys];
