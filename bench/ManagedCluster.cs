@@ -81,6 +81,7 @@ internal abstract class ManagedCluster : IAsyncDisposable
             ["PATRONI_RAFT_BENCH_NODE"] = node.Directory,
         };
         agents[node.Name] = Processes.Start(Path.Combine(node.Directory, "agent.log"), environment, [.. Enter(node), .. AgentCommand(node)]);
+        CrashWatch.Add(agents[node.Name], CrashWatch.Begin(node.Directory));
     }
 
     /// <summary>Stops all agents with SIGTERM, as a service manager does. A separate store keeps running.</summary>
@@ -178,6 +179,8 @@ internal abstract class ManagedCluster : IAsyncDisposable
     {
         Processes.KillAll(Mark, Directory);
         network?.Dispose();
+        // After a crash the directory stays, with the logs and any core file.
+        CrashWatch.Check(Directory);
         for (var attempt = 0; System.IO.Directory.Exists(Directory); attempt++)
         {
             try

@@ -10,12 +10,17 @@ internal static class ProcessControl
     public const int SigHup = 1;
     public const int SigInt = 2;
     public const int SigQuit = 3;
+    public const int SigAbort = 6;
     public const int SigKill = 9;
     public const int SigTerm = 15;
     public const int SigCont = 18;
     public const int SigStop = 19;
 
-    public static void Signal(int process, int signal) => _ = kill(process, signal);
+    public static void Signal(int process, int signal)
+    {
+        CrashWatch.Expect(process, signal);
+        _ = kill(process, signal);
+    }
 
     public static IReadOnlyList<int> WorkingIn(string directory) => Where(id => id != Environment.ProcessId
         && new DirectoryInfo($"/proc/{id}/cwd").LinkTarget is { } target && (target == directory || target == directory + " (deleted)"));

@@ -57,6 +57,7 @@ internal sealed partial class ChaosCluster : HarnessCluster<ChaosNode>
         Addresses.Dispose();
         Network.Dispose();
         if (Environment.GetEnvironmentVariable("CHAOS_KEEP") != "1") await RemoveAsync(Root);
+        CrashWatch.Check(Root);
     }
 
     /// <summary>What the cluster file says otherwise than that of every test: networks of its own, small disks, nobody who repairs by hand.</summary>

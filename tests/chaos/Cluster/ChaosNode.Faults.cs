@@ -117,6 +117,8 @@ internal sealed partial class ChaosNode
         {
             try
             {
+                // The runtime aborts when it cannot get memory or start a thread, which is the purpose of this fault.
+                CrashWatch.Expect(id, ProcessControl.SigAbort);
                 string before = SoftLimit(id, resource == "nofile" ? "Max open files" : "Max data size");
                 if (Shell.Can("prlimit", "--pid", id.ToString(CultureInfo.InvariantCulture),
                     string.Create(CultureInfo.InvariantCulture, $"--{resource}={limit(id)}:")))

@@ -35,6 +35,8 @@ public sealed class ContainerPauseTests
     private static async Task EndContainerAsync(TestNode node)
     {
         int first = ProcessControl.Where(id => File.ReadLines($"/proc/{id}/status").Contains($"PPid:\t{node.AgentId}")).Single();
+        // The kernel kills the guard when the container ends.
+        foreach (int guard in node.Guards) CrashWatch.Expect(guard, ProcessControl.SigKill);
         ProcessControl.Signal(first, ProcessControl.SigTerm);
         Assert.Equal(0, await node.AgentExitAsync());
     }

@@ -57,7 +57,7 @@ internal sealed class SetupCluster
 {
     private readonly Dictionary<string, SetupNode> nodes = [];
 
-    public string Root { get; } = Directory.CreateTempSubdirectory("j").FullName;
+    public string Root { get; } = CrashWatch.Begin(Directory.CreateTempSubdirectory("j").FullName);
 
     public SetupNode this[string name] => nodes.TryGetValue(name, out SetupNode? node) ? node : nodes[name] = new(Root, name);
 
@@ -68,6 +68,7 @@ internal sealed class SetupCluster
         try
         {
             await scenario(cluster);
+            CrashWatch.Check(cluster.Root);
         }
         catch (Exception error)
         {

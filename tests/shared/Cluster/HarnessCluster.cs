@@ -11,7 +11,7 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
     private volatile TNode[] nodes = [];
 
     // Short: it holds unix sockets, whose paths end at 108 bytes.
-    public string Root { get; } = Directory.CreateTempSubdirectory("c").FullName;
+    public string Root { get; } = CrashWatch.Begin(Directory.CreateTempSubdirectory("c").FullName);
     /// <summary>The PostgreSQL programs of all nodes.</summary>
     public string PostgresBinaries => options.PostgresBinaries;
     public IReadOnlyList<TNode> Nodes => nodes;
@@ -35,7 +35,15 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
     {
         try
         {
-            await scenario();
+            try
+            {
+                await scenario();
+            }
+            finally
+            {
+                // A crash explains any other failure.
+                CrashWatch.Check(Root);
+            }
         }
         catch (Exception e)
         {

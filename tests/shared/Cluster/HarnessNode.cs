@@ -67,6 +67,7 @@ internal abstract partial class HarnessNode(string root, string name, bool witne
         System.IO.Directory.CreateDirectory(Directory);
         string[] arguments = file is null ? [ClusterFile, "--name", Name] : [file, .. options];
         agent = Product.StartProgramLogged(root, Log, [.. Prefix, .. Executable, IsWitness ? "witness" : "run", .. arguments]);
+        CrashWatch.Add(agent, Directory);
     }
 
     public void SignalAgent(int signal)

@@ -112,5 +112,6 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
         }));
         foreach (TestNode node in Nodes) node.RaftProxy?.Dispose();
         await RemoveAsync(Root);
+        CrashWatch.Check(Root);
     }
 }
