@@ -34,7 +34,8 @@ public sealed partial class ActionExecutor
         progress("stopping PostgreSQL");
         if (postmaster is not null && await HookCommand.RunAsync(instance.Settings.BeforeStop, TotalOf(limits.BeforeStop), cancellation,
             StandstillOf("before_stop", limits.BeforeStop)) is { } failure) LogHook("before_stop", failure);
-        if (mayHandOver && !action.IsPrepared && context is { Status.InRecovery: false, State.Handover: not null }) await SettleAsync();
+        if (mayHandOver && !action.IsPrepared && context is { Status.InRecovery: false, State.Handover: not null })
+            await SettleAsync(keepsSession: context.Status.HasLogicalWal);
         ProgressLimit standstill = StandstillOf("the shutdown of PostgreSQL", limits.Shutdown);
         using ProgressMonitor? monitor = postmaster is null ? null : ProgressMonitor.OfServer(postmaster, standstill);
         using CancellationTokenSource working = CancellationTokenSource.CreateLinkedTokenSource(cancellation, monitor?.Hung ?? default);
@@ -61,10 +62,11 @@ public sealed partial class ActionExecutor
             : ActionOutcome.Ok;
 
     /// <summary>Ends the agent's own session and commits its report while clients can still write, so that neither competes with the shutdown.</summary>
-    private async Task SettleAsync()
+    /// <param name="keepsSession">Whether the session is still needed to find the logical consumers.</param>
+    private async Task SettleAsync(bool keepsSession)
     {
         long beganMs = BootClock.NowMs;
-        await Task.WhenAny(Task.Run(async () => await instance.Reader.DisconnectAsync()), Task.Delay(SettleMs));
+        if (!keepsSession) await Task.WhenAny(Task.Run(async () => await instance.Reader.DisconnectAsync()), Task.Delay(SettleMs));
         while (CurrentState?.Invoke().Members.GetValueOrDefault(self) is { Report.State: PostgresState.Running } && BootClock.NowMs - beganMs < SettleMs)
             await Task.Delay(1);
     }

@@ -22,7 +22,7 @@ public readonly record struct CommandResult(string? Error)
 
 /// <summary>Commands that need a connection of their own, because they take long or must not disturb the status connection.</summary>
 /// <param name="settings">The instance.</param>
-/// <param name="statusReader">Answers the waits of a failover while their login is slow; null for none.</param>
+/// <param name="statusReader">Answers what must not wait for a slow login; null for none.</param>
 public sealed class InstanceCommands(PostgresSettings settings, StatusReader? statusReader = null) : IRunningConfiguration, IAsyncDisposable
 {
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(2);
@@ -110,25 +110,9 @@ public sealed class InstanceCommands(PostgresSettings settings, StatusReader? st
     /// <param name="cancellation">Ends the wait.</param>
     public async Task<IReadOnlyCollection<int>> ReadConsumersAsync(IReadOnlyCollection<string>? slots, TimeSpan limit, CancellationToken cancellation)
     {
-        using QueryTimeout timeout = new(limit, cancellation);
-        try
-        {
-            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
-            await using NpgsqlCommand command = new("""
-                SELECT pid FROM pg_catalog.pg_stat_activity WHERE backend_type = 'walsender' AND datid IS NOT NULL
-                AND ($1 = '*' OR NOT EXISTS (
-                  SELECT FROM pg_catalog.pg_replication_slots WHERE active_pid = pid AND slot_name::text <> ALL (pg_catalog.string_to_array($1, ','))))
-                """, connection);
-            command.Parameters.Add(new() { Value = slots is null ? "*" : string.Join(',', slots) });
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
-            List<int> found = [];
-            while (await reader.ReadAsync(timeout.Token)) found.Add(reader.GetInt32(0));
-            return found;
-        }
-        catch (Exception e) when (IsExpected(e))
-        {
-            return [];
-        }
+        if (statusReader is null || await statusReader.ReadAsync(limit).WaitAsync(cancellation) is not StatusResult.Answered answer) return [];
+        return [.. answer.Status.Replication.Select(static sender => sender.Consumer).OfType<(int Pid, string? Slot)>()
+            .Where(consumer => slots is null || consumer.Slot is null || slots.Contains(consumer.Slot)).Select(static consumer => consumer.Pid)];
     }
 
     /// <summary>Runs a statement without result.</summary>

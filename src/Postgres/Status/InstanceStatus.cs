@@ -127,6 +127,8 @@ public sealed record ReplicationClient(
 {
     /// <summary>write_lsn.</summary>
     public Lsn<WriteEnd>? WriteLsn { get; init; }
+    /// <summary>The process and the slot, if it has one yet, of a logical WAL sender; null for a physical one.</summary>
+    public (int Pid, string? Slot)? Consumer { get; init; }
 }
 
 /// <summary>A setting whose new value needs a restart.</summary>

@@ -70,7 +70,7 @@ internal sealed class StatusSession : IAsyncDisposable
             replication.Add(new(CatalogNames.Read(reader, 0), Text(reader, 1) ?? "", Text(reader, 2), Text(reader, 3) ?? "", Text(reader, 4) ?? "",
                 reader.IsDBNull(5) ? 0 : reader.GetInt32(5), Position(reader, 6), Position(reader, 7)?.As<FlushEnd>(),
                 Position(reader, 8)?.As<ReplayEnd>())
-            { WriteLsn = Position(reader, 9)?.As<WriteEnd>() });
+            { WriteLsn = Position(reader, 9)?.As<WriteEnd>(), Consumer = reader.IsDBNull(10) ? null : (reader.GetInt32(10), Text(reader, 11)) });
         await reader.NextResultAsync(cancellation);
         var slots = ImmutableArray.CreateBuilder<ReplicationSlot>();
         while (await reader.ReadAsync(cancellation)) slots.Add(ReadSlot(reader));
@@ -220,8 +220,9 @@ internal sealed class StatusSession : IAsyncDisposable
 
     private static readonly string Replication = $"""
         SELECT {CatalogNames.Bytes("usename::text")}, application_name, host(client_addr), state, sync_state, sync_priority, sent_lsn::text, flush_lsn::text, replay_lsn::text,
-          write_lsn::text
-        FROM pg_catalog.pg_stat_replication ORDER BY application_name, pid
+          write_lsn::text, (SELECT a.pid FROM pg_catalog.pg_stat_get_activity(r.pid) a WHERE a.datid IS NOT NULL),
+          (SELECT s.slot_name::text FROM pg_catalog.pg_get_replication_slots() s WHERE s.active_pid = r.pid LIMIT 1)
+        FROM pg_catalog.pg_stat_replication r ORDER BY application_name, pid
         """;
 
     private static string Slots(int major) => $"""
