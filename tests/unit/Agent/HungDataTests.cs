@@ -39,9 +39,13 @@ public sealed class HungDataTests : IDisposable
         using var hung = new HungFile(In("postmaster.pid"));
         await using var reader = new StatusReader(settings);
         Assert.IsType<StatusResult.Unresponsive>(await reader.ReadAsync(Soon));
-        // Another would get through now.
-        hung.MoveAway();
-        Assert.IsType<StatusResult.Unresponsive>(await reader.ReadAsync(Soon));
+        // Opening the pipe returns when the first look has opened it too. That look then waits for content.
+        await using (await Task.Run(() => new FileStream(In("postmaster.pid"), FileMode.Open, FileAccess.Write, FileShare.ReadWrite)).WaitAsync(Limit))
+        {
+            // Another would get through now.
+            hung.MoveAway();
+            Assert.IsType<StatusResult.Unresponsive>(await reader.ReadAsync(Soon));
+        }
         hung.Dispose();
         // Waits for the first.
         await reader.ReadAsync(Limit);
