@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Npgsql;
-using Patroni.Raft.ChaosTests.Network;
 
 namespace Patroni.Raft.Bench.Faults;
 

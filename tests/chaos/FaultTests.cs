@@ -180,8 +180,8 @@ public sealed class FaultTests(FaultCluster shared)
         {
             foreach (int port in (int[])[8008, 5432])
                 await Wait.UntilAsync($"{old.Name} to reach port {port} of {other.Name}", () => cluster.Network.Reaches(old.Number, other.Number, port));
-            Assert.False(cluster.Network.Reaches(old.Number, other.Number, Network.NodeNetwork.RaftPort));
-            Assert.False(cluster.Network.Reaches(other.Number, old.Number, Network.NodeNetwork.RaftPort));
+            Assert.False(cluster.Network.Reaches(old.Number, other.Number, NodeNetwork.RaftPort));
+            Assert.False(cluster.Network.Reaches(other.Number, old.Number, NodeNetwork.RaftPort));
         }, last: () => cluster.OtherPrimaryAsync(old));
     });
 

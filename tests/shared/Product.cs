@@ -19,6 +19,9 @@ internal static class Product
     public static string Program =>
         Environment.GetEnvironmentVariable("PATRONI_RAFT_PRODUCT") is { Length: > 0 } native ? native : Path.Combine(AppContext.BaseDirectory, "patroni-raft");
 
+    /// <summary>Reads a file of <c>packaging/</c> that the build has copied beside this assembly.</summary>
+    public static string ReadShipped(string path) => File.ReadAllText(Path.Combine(AppContext.BaseDirectory, Path.GetFileName(path)));
+
     /// <summary>Starts it with its output appended to a file; the process is the product itself, not a shell around it.</summary>
     public static Process StartLogged(string directory, string log, params string[] arguments) => StartLogged(directory, log, [], arguments);
 

@@ -4,7 +4,7 @@ using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 using AdminConsole = Patroni.Raft.Agent.Poolers.PgBouncer;
-using PgBouncer = Patroni.Raft.IntegrationTests.Cluster.Harness.PgBouncer;
+using PgBouncer = Patroni.Raft.Tests.Shared.PgBouncer;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
 

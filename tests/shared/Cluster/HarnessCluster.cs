@@ -4,7 +4,7 @@ using System.Text;
 namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A cluster of real agents, guards and PostgreSQL in a directory of its own. A subclass makes the nodes, and ends their processes.</summary>
-internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : IAsyncDisposable
+internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : ICluster, IAsyncDisposable
     where TNode : HarnessNode
 {
     // Replaced, never changed: watches go through it all the time.
@@ -15,6 +15,7 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
     /// <summary>The PostgreSQL programs of all nodes.</summary>
     public string PostgresBinaries => options.PostgresBinaries;
     public IReadOnlyList<TNode> Nodes => nodes;
+    IReadOnlyList<HarnessNode> ICluster.Nodes => nodes;
     public IReadOnlyList<TNode> DataNodes => [.. nodes.Where(static node => !node.IsWitness)];
     public TNode this[string name] => nodes.Single(node => node.Name == name);
 

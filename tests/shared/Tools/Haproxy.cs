@@ -1,7 +1,6 @@
 using System.Diagnostics;
-using Patroni.Raft.IntegrationTests.Cluster.Harness;
 
-namespace Patroni.Raft.IntegrationTests.Api;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>HAProxy with the file that the product ships; only addresses and ports are put in.</summary>
 internal sealed class Haproxy : IAsyncDisposable
@@ -21,17 +20,17 @@ internal sealed class Haproxy : IAsyncDisposable
     /// <param name="cluster">The cluster.</param>
     /// <param name="authority">The authority of the API's certificates; null for an API without TLS.</param>
     /// <param name="client">The certificate and key for checks.</param>
-    public static async Task<Haproxy> StartAsync(TestCluster cluster, string? authority = null, string? client = null)
+    public static async Task<Haproxy> StartAsync(ICluster cluster, string? authority = null, string? client = null)
     {
         int writePort = Ports.Free(), readPort = Ports.Free(), rolesPort = Ports.Free();
-        string shipped = Repository.Read(Shipped);
+        string shipped = Product.ReadShipped(Shipped);
         // What the comments at the top of the file say to add.
         string tls = authority is null
             ? ""
             : " " + TlsOptions(shipped).Replace("/etc/haproxy/patroni-ca.crt", authority).Replace("/etc/haproxy/patroni-client.pem", client);
         string text = Replace(Replace(shipped, "bind *:5000", $"bind 127.0.0.1:{writePort}"), "bind *:5001", $"bind 127.0.0.1:{readPort}");
         text = Replace(Replace(text, ":5002\n", $":{rolesPort}\n"), " 5002\n", $" {rolesPort}\n");
-        TestNode[] nodes = [.. cluster.DataNodes];
+        HarnessNode[] nodes = [.. cluster.DataNodes];
         for (int i = 0; i < 3; i++)
         {
             string name = $"node{i + 1}", address = $"10.0.0.{i + 1}:5432";

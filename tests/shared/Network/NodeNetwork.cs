@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace Patroni.Raft.ChaosTests.Network;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>
 /// A bridge with one network namespace per node. Clients live beside the bridge and reach every node whatever is cut between the nodes: a

@@ -1,4 +1,4 @@
-namespace Patroni.Raft.IntegrationTests.Api;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A certificate authority made with openssl, as an operator makes one.</summary>
 internal sealed class Authority

@@ -1,9 +1,8 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Npgsql;
-using Patroni.Raft.IntegrationTests.Api;
 
-namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>PgBouncer, which <c>./test</c> unpacks, with the file that the product ships; only addresses, names and places are put in.</summary>
 internal sealed class PgBouncer : IAsyncDisposable
@@ -24,12 +23,12 @@ internal sealed class PgBouncer : IAsyncDisposable
     public string Host => $"127.0.0.1:{Port}";
 
     /// <summary>Starts one whose database is where <paramref name="primaryPort"/> leads; with a shared port, one of several processes.</summary>
-    public static async Task<PgBouncer> StartAsync(TestCluster cluster, int primaryPort, int? sharedPort = null)
+    public static async Task<PgBouncer> StartAsync(ICluster cluster, int primaryPort, int? sharedPort = null)
     {
         int own = Ports.Free(), port = sharedPort ?? own;
         string name = Path.Combine(cluster.Root, $"pgbouncer{own}"), users = $"{name}.txt";
         string sharing = sharedPort is null ? "" : $" {Directory.CreateDirectory(name).FullName}\nso_reuseport = 1\nstats_users = postgres";
-        string text = Repository.Read(Shipped);
+        string text = Product.ReadShipped(Shipped);
         foreach ((string there, string here) in new[]
         {
             ("host=10.0.0.10 port=5000 dbname=app", $"host=127.0.0.1 port={primaryPort} dbname=postgres\n{Foreign} = host=127.0.0.1 port=1"),
@@ -40,7 +39,7 @@ internal sealed class PgBouncer : IAsyncDisposable
                 ? text.Replace(there, here, StringComparison.Ordinal)
                 : throw new InvalidDataException($"{Shipped} has no '{there}'");
         await File.WriteAllTextAsync($"{name}.ini", text);
-        await File.WriteAllTextAsync(users, $"\"{Admin}\" \"{AdminPassword}\"\n\"postgres\" \"{TestCluster.SuperuserPassword}\"\n");
+        await File.WriteAllTextAsync(users, $"\"{Admin}\" \"{AdminPassword}\"\n\"postgres\" \"{HarnessNode.SuperuserPassword}\"\n");
         string root = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") is { Length: > 0 } given ? given : "/";
         // Its libraries come with it where the machine lacks them.
         string libraries = Path.Combine(root, "usr/lib/x86_64-linux-gnu");
@@ -60,7 +59,7 @@ internal sealed class PgBouncer : IAsyncDisposable
     /// <summary>How an application connects.</summary>
     public string ConnectionString => new NpgsqlConnectionStringBuilder
     {
-        Host = "127.0.0.1", Port = Port, Username = "postgres", Password = TestCluster.SuperuserPassword, Database = Database, Pooling = false,
+        Host = "127.0.0.1", Port = Port, Username = "postgres", Password = HarnessNode.SuperuserPassword, Database = Database, Pooling = false,
         NoResetOnClose = true, Timeout = 10, CommandTimeout = 60,
     }.ConnectionString;
 

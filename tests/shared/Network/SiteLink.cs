@@ -1,4 +1,4 @@
-namespace Patroni.Raft.ChaosTests.Network;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>
 /// The line between two sites: one cable between their bridges. Cut, it is as silent as a cut within a site, because packets vanish at the receiving nodes.

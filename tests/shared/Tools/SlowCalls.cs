@@ -1,6 +1,4 @@
-using Xunit;
-
-namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A preloaded library that delays name lookups, and fsyncs in Raft directories, in the agents of a cluster.</summary>
 internal sealed class SlowCalls(string root)
@@ -47,13 +45,13 @@ internal sealed class SlowCalls(string root)
         """;
 
     /// <summary>Call this before the agents start.</summary>
-    public static async Task<SlowCalls> InstallAsync(TestCluster cluster)
+    public static async Task<SlowCalls> InstallAsync(ICluster cluster)
     {
         string root = cluster.Root;
         await File.WriteAllTextAsync(Path.Combine(root, "slow.c"), Source);
         Printed built = await Product.RunProgramAsync(root, "cc", ["-shared", "-fPIC", $"-DROOT=\"{root}\"", "-o", "slow.so", "slow.c"]);
-        Assert.True(File.Exists(Path.Combine(root, "slow.so")), built.ToString());
-        foreach (TestNode node in cluster.Nodes) node.Prefix = ["env", $"LD_PRELOAD={root}/slow.so"];
+        if (built.ExitCode != 0) throw new InvalidOperationException($"cc cannot build slow.c: {built}");
+        foreach (HarnessNode node in cluster.Nodes) node.Prefix = ["env", $"LD_PRELOAD={root}/slow.so"];
         return new(root);
     }
 

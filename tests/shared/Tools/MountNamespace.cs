@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>A mount namespace in which a test mounts volumes for the agents that it starts there.</summary>
 internal sealed class MountNamespace : IDisposable

@@ -4,7 +4,7 @@ using Npgsql.Replication;
 using Npgsql.Replication.TestDecoding;
 using NpgsqlTypes;
 
-namespace Patroni.Raft.IntegrationTests.Cluster.Harness;
+namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>
 /// A consumer of a logical slot that keeps its own position, as a subscription does: it asks every primary for what comes behind that, and never twice for the
@@ -14,12 +14,12 @@ internal sealed class FeedReader : IAsyncDisposable
 {
     private readonly CancellationTokenSource ending = new();
     private readonly ConcurrentQueue<(long Id, long UnixMs)> rows = new();
-    private readonly TestCluster cluster;
+    private readonly ICluster cluster;
     private readonly string slot;
     private readonly Task loop;
     private volatile string lastFailure = "";
 
-    public FeedReader(TestCluster cluster, string slot)
+    public FeedReader(ICluster cluster, string slot)
     {
         (this.cluster, this.slot) = (cluster, slot);
         loop = Task.Run(RunAsync);
@@ -45,7 +45,7 @@ internal sealed class FeedReader : IAsyncDisposable
         NpgsqlLogSequenceNumber position = default;
         while (!ending.IsCancellationRequested)
         {
-            foreach (TestNode node in cluster.DataNodes)
+            foreach (HarnessNode node in cluster.DataNodes)
             {
                 try
                 {
