@@ -41,13 +41,14 @@ internal sealed partial class Writer : IAsyncDisposable
     public IReadOnlyCollection<long> AcknowledgedRows => [.. acknowledged.Select(static row => row.Row)];
 
     /// <summary>The longest time between two acknowledged rows: how long an outage was for a client.</summary>
-    public TimeSpan LongestGap
+    public TimeSpan LongestGap => LongestGapSince(0);
+
+    /// <summary>The longest gap that ended after a <see cref="Stopwatch"/> timestamp.</summary>
+    public TimeSpan LongestGapSince(long timestamp)
     {
-        get
-        {
-            long[] times = [.. acknowledged.Select(static row => row.At).Order()];
-            return times.Zip(times.Skip(1), static (earlier, later) => Stopwatch.GetElapsedTime(earlier, later)).DefaultIfEmpty().Max();
-        }
+        long[] times = [.. acknowledged.Select(static row => row.At).Order()];
+        return times.Zip(times.Skip(1)).Where(gap => gap.Second > timestamp)
+            .Select(static gap => Stopwatch.GetElapsedTime(gap.First, gap.Second)).DefaultIfEmpty().Max();
     }
 
     /// <summary>Waits until that many more rows were acknowledged.</summary>

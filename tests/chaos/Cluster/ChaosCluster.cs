@@ -15,8 +15,8 @@ internal sealed partial class ChaosCluster : HarnessCluster<ChaosNode>
         Network = new(options.Nodes);
         Addresses = new(Network.Namespaces, Network.PrimaryAddresses.Select(static address => address.Split('/')[0]));
         Directory.CreateDirectory(RuntimeDirectory);
-        Merge(Document, Differences());
-        if (options.Dynamic is { } dynamic) Merge(Document["bootstrap"]!["dcs"]!, JsonNode.Parse(dynamic)!);
+        Document.Merge(Differences());
+        if (options.Dynamic is { } dynamic) Document["bootstrap"]!["dcs"]!.Merge(JsonNode.Parse(dynamic)!);
         for (int number = 1; number <= options.Nodes; number++) Add(new(this, number, options.Witness && number == options.Nodes));
     }
 

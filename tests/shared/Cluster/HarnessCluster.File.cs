@@ -39,16 +39,6 @@ internal abstract partial class HarnessCluster<TNode>
         WriteFile();
     }
 
-    /// <summary>Changes a part of the document: sections are merged, everything else is replaced.</summary>
-    protected static void Merge(JsonNode into, JsonNode from)
-    {
-        foreach ((string key, JsonNode? value) in from.AsObject())
-        {
-            if (into[key] is JsonObject section && value is JsonObject more) Merge(section, more);
-            else into[key] = value?.DeepClone();
-        }
-    }
-
     private static JsonObject Template(HarnessOptions options) => (JsonObject)JsonNode.Parse($$"""
         {
           "scope": "{{options.Scope}}",

@@ -7,12 +7,15 @@ namespace Patroni.Raft.Tests.Shared;
 /// <content>What operators do to a cluster: commands, switchovers, its dynamic configuration.</content>
 internal abstract partial class HarnessCluster<TNode>
 {
+    /// <summary>The configuration for commands, if the nodes do not run with <see cref="File"/>.</summary>
+    public string? CommandFile { get; set; }
+
     /// <summary>Runs the command line against all nodes of the cluster, with its secret.</summary>
     public Task<Printed> CommandAsync(params string[] arguments) => CommandWithoutAsync(null, arguments);
 
     /// <summary>The same against all nodes but one.</summary>
     protected Task<Printed> CommandWithoutAsync(TNode? but, params string[] arguments) =>
-        Product.RunAsync(Root, [.. arguments, "-c", File, "-d", string.Join(',', nodes.Where(node => node != but).Select(node => node.ApiUrl))]);
+        Product.RunAsync(Root, [.. arguments, "-c", CommandFile ?? File, "-d", string.Join(',', nodes.Where(node => node != but).Select(node => node.ApiUrl))]);
 
     /// <summary>
     /// Moves the primary to a replica. An election leaves its candidate a second to answer: when the log says that a busy machine did not, it is tried again.

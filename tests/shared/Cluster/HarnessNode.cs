@@ -12,11 +12,14 @@ internal abstract partial class HarnessNode(string root, string name, bool witne
     public string Name { get; } = name;
     /// <summary>A voter without PostgreSQL.</summary>
     public bool IsWitness { get; } = witness;
+    /// <summary>False if the node's file has <c>raft.voter: false</c>. Setting this does not change the file.</summary>
+    public bool IsVoter { get; set; } = true;
     public abstract string Address { get; }
     public abstract int ApiPort { get; }
     public abstract int RaftPort { get; }
     public abstract int PostgresPort { get; }
-    public string ApiUrl => $"http://{Address}:{ApiPort}";
+    public string ApiScheme { get; set; } = "http";
+    public string ApiUrl => $"{ApiScheme}://{Address}:{ApiPort}";
     public string RaftAddress => $"{Address}:{RaftPort}";
     public string Directory => Path.Combine(root, Name);
     /// <summary>A test that gives the node another one in its file says so here.</summary>

@@ -52,9 +52,12 @@ internal sealed class NodeNetwork : IDisposable
     /// <summary>Another address beside the bridge, for clients that misbehave: a limit per address must not meet the honest ones.</summary>
     public string CrowdAddress => $"10.77.{number}.253";
 
-    private string ClientAddress => $"10.77.{number}.254";
+    /// <summary>The address of the clients and proxies.</summary>
+    public string ClientAddress => $"10.77.{number}.254";
 
     public string Address(int node) => $"10.77.{number}.{node}";
+
+    public string Mac(int node) => string.Create(CultureInfo.InvariantCulture, $"02:77:00:01:{number:x2}:{node:x2}");
 
     /// <summary>Addresses that follow the primary, with the length of their subnets.</summary>
     public IReadOnlyList<string> PrimaryAddresses => [$"10.77.{number}.200/24", $"fd77:{number}::200/64"];
@@ -84,6 +87,9 @@ internal sealed class NodeNetwork : IDisposable
             Filter(to);
         }
     }
+
+    /// <summary>Takes a node off the bridge for good, so that neither nodes nor clients hear of it again.</summary>
+    public void Unplug(int node) => Shell.Run("ip", "link", "set", Link(node), "nomaster");
 
     /// <summary>Lets no packet of one node's log reach another: neither its requests nor its answers.</summary>
     public void CutLog(int from, int to)
@@ -167,7 +173,7 @@ internal sealed class NodeNetwork : IDisposable
     {
         string name = Name(node), outside = Link(node);
         Shell.Run("ip", "netns", "add", name);
-        Shell.Run("ip", "link", "add", outside, "type", "veth", "peer", "name", "eth0", "netns", name);
+        Shell.Run("ip", "link", "add", outside, "type", "veth", "peer", "name", "eth0", "address", Mac(node), "netns", name);
         Shell.Run("ip", "link", "set", outside, "master", Bridge, "up");
         // Wide enough for the nodes of another site, which may be connected later.
         Shell.Run("ip", "-n", name, "address", "add", $"{Address(node)}/16", "dev", "eth0");

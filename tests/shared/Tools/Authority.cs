@@ -23,10 +23,13 @@ internal sealed class Authority
     /// <param name="subject">Common name.</param>
     /// <param name="usage">serverAuth or clientAuth.</param>
     /// <param name="password">Of the key; null leaves it open.</param>
-    public async Task<(string Certificate, string Key)> IssueAsync(string name, string subject, string usage, string? password = null)
+    /// <param name="addresses">IP addresses for which it is valid, in addition to 127.0.0.1.</param>
+    public async Task<(string Certificate, string Key)> IssueAsync(
+        string name, string subject, string usage, string? password = null, string[]? addresses = null)
     {
+        string names = string.Join(",IP:", ["IP:127.0.0.1", .. addresses ?? []]);
         string[] key = password is null ? ["-nodes"] : ["-passout", $"pass:{password}"];
-        await RequestAsync(name, subject, [.. key, "-CA", File("ca.crt"), "-CAkey", File("ca.key"), "-addext", "subjectAltName=IP:127.0.0.1",
+        await RequestAsync(name, subject, [.. key, "-CA", File("ca.crt"), "-CAkey", File("ca.key"), "-addext", $"subjectAltName={names}",
             "-addext", $"extendedKeyUsage={usage}", "-addext", "basicConstraints=critical,CA:FALSE"]);
         return (File($"{name}.crt"), File($"{name}.key"));
     }

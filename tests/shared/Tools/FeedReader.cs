@@ -16,12 +16,17 @@ internal sealed class FeedReader : IAsyncDisposable
     private readonly ConcurrentQueue<(long Id, long UnixMs)> rows = new();
     private readonly ICluster cluster;
     private readonly string slot;
+    private readonly bool confirmsIdleWal;
     private readonly Task loop;
     private volatile string lastFailure = "";
+    private volatile bool isInTransaction;
 
-    public FeedReader(ICluster cluster, string slot)
+    /// <param name="cluster">The nodes that it tries in turn.</param>
+    /// <param name="slot">A slot with the plugin test_decoding.</param>
+    /// <param name="confirmsIdleWal">Whether it also confirms WAL without changes. A clean shutdown of the primary waits for that.</param>
+    public FeedReader(ICluster cluster, string slot, bool confirmsIdleWal = false)
     {
-        (this.cluster, this.slot) = (cluster, slot);
+        (this.cluster, this.slot, this.confirmsIdleWal) = (cluster, slot, confirmsIdleWal);
         loop = Task.Run(RunAsync);
     }
 
@@ -40,6 +45,13 @@ internal sealed class FeedReader : IAsyncDisposable
         ending.Dispose();
     }
 
+    private void ConfirmIdleWal(LogicalReplicationConnection connection)
+    {
+        // In this order, every commit up to the position has been processed.
+        NpgsqlLogSequenceNumber received = connection.LastReceivedLsn;
+        if (!isInTransaction && received > connection.LastFlushedLsn) connection.SetReplicationStatus(received);
+    }
+
     private async Task RunAsync()
     {
         NpgsqlLogSequenceNumber position = default;
@@ -52,11 +64,14 @@ internal sealed class FeedReader : IAsyncDisposable
                     await using var connection = new LogicalReplicationConnection(node.ConnectionString())
                     { WalReceiverTimeout = TimeSpan.FromSeconds(10), WalReceiverStatusInterval = TimeSpan.FromSeconds(1) };
                     await connection.Open(ending.Token);
+                    isInTransaction = false;
+                    await using Timer? idle = confirmsIdleWal ? new(_ => ConfirmIdleWal(connection), null, 0, 20) : null;
                     var options = new TestDecodingOptions(includeXids: false, skipEmptyXacts: true);
                     List<long> transaction = [];
                     await foreach (TestDecodingData message in connection.StartReplication(new TestDecodingReplicationSlot(slot), ending.Token, options,
                         position))
                     {
+                        isInTransaction = true;
                         // table public.written: INSERT: id[bigint]:7 at[timestamp with time zone]:'...'
                         if (message.Data.StartsWith("table public.written: INSERT: id[bigint]:", StringComparison.Ordinal))
                             transaction.Add(long.Parse(message.Data.Split(':')[3].Split(' ')[0]));
@@ -65,6 +80,7 @@ internal sealed class FeedReader : IAsyncDisposable
                         transaction.Clear();
                         position = message.WalStart;
                         connection.SetReplicationStatus(position);
+                        isInTransaction = false;
                     }
                 }
                 catch (OperationCanceledException) when (ending.IsCancellationRequested)

@@ -19,30 +19,35 @@ internal sealed class Haproxy : IAsyncDisposable
     /// <summary>Starts it in front of a cluster.</summary>
     /// <param name="cluster">The cluster.</param>
     /// <param name="authority">The authority of the API's certificates; null for an API without TLS.</param>
-    /// <param name="client">The certificate and key for checks.</param>
-    public static async Task<Haproxy> StartAsync(ICluster cluster, string? authority = null, string? client = null)
+    /// <param name="client">The certificate and key for checks; null if the API asks for none.</param>
+    /// <param name="address">The address on which it accepts clients.</param>
+    public static async Task<Haproxy> StartAsync(ICluster cluster, string? authority = null, string? client = null, string address = "127.0.0.1")
     {
         int writePort = Ports.Free(), readPort = Ports.Free(), rolesPort = Ports.Free();
         string shipped = Product.ReadShipped(Shipped);
         // What the comments at the top of the file say to add.
         string tls = authority is null
             ? ""
-            : " " + TlsOptions(shipped).Replace("/etc/haproxy/patroni-ca.crt", authority).Replace("/etc/haproxy/patroni-client.pem", client);
-        string text = Replace(Replace(shipped, "bind *:5000", $"bind 127.0.0.1:{writePort}"), "bind *:5001", $"bind 127.0.0.1:{readPort}");
+            : " " + TlsOptions(shipped).Replace("/etc/haproxy/patroni-ca.crt", authority)
+                .Replace("crt /etc/haproxy/patroni-client.pem", client is null ? "" : $"crt {client}");
+        string text = Replace(Replace(shipped, "bind *:5000", $"bind {address}:{writePort}"), "bind *:5001", $"bind {address}:{readPort}");
         text = Replace(Replace(text, ":5002\n", $":{rolesPort}\n"), " 5002\n", $" {rolesPort}\n");
         HarnessNode[] nodes = [.. cluster.DataNodes];
         for (int i = 0; i < 3; i++)
         {
-            string name = $"node{i + 1}", address = $"10.0.0.{i + 1}:5432";
+            string name = $"node{i + 1}", sample = $"10.0.0.{i + 1}:5432";
             text = i < nodes.Length
-                ? Replace(Replace(text, $"{address} check port 8008", $"{address} check port {nodes[i].ApiPort}{tls}"), address,
-                    $"127.0.0.1:{nodes[i].PostgresPort}")
+                ? Replace(Replace(text, $"{sample} check port 8008", $"{sample} check port {nodes[i].ApiPort}{tls}"), sample,
+                    $"{nodes[i].Address}:{nodes[i].PostgresPort}")
                 : string.Join('\n', text.Split('\n').Where(line => !line.Contains(name, StringComparison.Ordinal)));
         }
+        // Further nodes only serve readers. Their backend is the last section.
+        foreach (HarnessNode node in nodes.Skip(3))
+            text += $"    server {node.Name} {node.Address}:{node.PostgresPort} check port {node.ApiPort}{tls}\n";
         string file = Path.Combine(cluster.Root, "haproxy.cfg");
         await File.WriteAllTextAsync(file, text);
         await Shell.MustAsync("haproxy", "-c", "-f", file);
-        return new(Process.Start(new ProcessStartInfo("haproxy", ["-db", "-f", file]))!, writePort, readPort);
+        return new(Product.StartProgramLogged(cluster.Root, Path.ChangeExtension(file, "log"), ["haproxy", "-db", "-f", file]), writePort, readPort);
     }
 
     public async ValueTask DisposeAsync()

@@ -5,11 +5,15 @@ namespace Patroni.Raft.Tests.Shared;
 /// <summary>A mount namespace in which a test mounts volumes for the agents that it starts there.</summary>
 internal sealed class MountNamespace : IDisposable
 {
-    private readonly Process shell = Process.Start(new ProcessStartInfo("unshare", ["--user", "--map-current-user", "--keep-caps", "--mount", "sh"])
+    /// <summary>Below tests/chaos/enter, this process may mount without a further user namespace.</summary>
+    private static readonly bool MayMount = Environment.GetEnvironmentVariable("PATRONI_RAFT_NAMESPACES") == "1";
+
+    private readonly Process shell = Process.Start(new ProcessStartInfo("unshare",
+        MayMount ? ["--mount", "--propagation", "slave", "sh"] : ["--user", "--map-current-user", "--keep-caps", "--mount", "sh"])
     { RedirectStandardInput = true, RedirectStandardOutput = true })!;
 
     /// <summary>Starts a program in the namespace. Use it only after a first mount, when the namespace is known to exist.</summary>
-    public string[] Prefix => ["nsenter", $"--target={shell.Id}", "--user", "--mount", "--preserve-credentials"];
+    public string[] Prefix => ["nsenter", $"--target={shell.Id}", "--mount", .. MayMount ? [] : (string[])["--user", "--preserve-credentials"]];
 
     public Task MountAsync(string volume, string point) => RunAsync($"mount --no-mtab --bind '{volume}' '{point}'");
 

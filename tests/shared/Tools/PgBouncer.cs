@@ -13,17 +13,20 @@ internal sealed class PgBouncer : IAsyncDisposable
     public const string Foreign = "elsewhere";
     public const string Admin = "patroni", AdminPassword = "of the console";
     private const string Shipped = "packaging/pgbouncer.ini";
-    private readonly string consoleHost;
+    private readonly string address, consoleHost;
     private readonly Process process;
 
-    private PgBouncer(Process process, int port, string consoleHost) => (this.process, Port, this.consoleHost) = (process, port, consoleHost);
+    private PgBouncer(Process process, string address, int port, string consoleHost) =>
+        (this.process, this.address, Port, this.consoleHost) = (process, address, port, consoleHost);
 
     public int Port { get; }
 
-    public string Host => $"127.0.0.1:{Port}";
+    public string Host => $"{address}:{Port}";
 
     /// <summary>Starts one whose database is where <paramref name="primaryPort"/> leads; with a shared port, one of several processes.</summary>
-    public static async Task<PgBouncer> StartAsync(ICluster cluster, int primaryPort, int? sharedPort = null)
+    /// <remarks>The address is that of the pooler and of HAProxy. With TLS files, both sides require TLS.</remarks>
+    public static async Task<PgBouncer> StartAsync(
+        ICluster cluster, int primaryPort, int? sharedPort = null, string address = "127.0.0.1", TlsFiles? tls = null)
     {
         int own = Ports.Free(), port = sharedPort ?? own;
         string name = Path.Combine(cluster.Root, $"pgbouncer{own}"), users = $"{name}.txt";
@@ -31,13 +34,18 @@ internal sealed class PgBouncer : IAsyncDisposable
         string text = Product.ReadShipped(Shipped);
         foreach ((string there, string here) in new[]
         {
-            ("host=10.0.0.10 port=5000 dbname=app", $"host=127.0.0.1 port={primaryPort} dbname=postgres\n{Foreign} = host=127.0.0.1 port=1"),
-            ("listen_addr = *", $"listen_addr = 127.0.0.1\nunix_socket_dir ={sharing}"),
+            ("host=10.0.0.10 port=5000 dbname=app", $"host={address} port={primaryPort} dbname=postgres\n{Foreign} = host=127.0.0.1 port=1"),
+            ("listen_addr = *", $"listen_addr = {address}\nunix_socket_dir ={sharing}"),
             ("listen_port = 6432", $"listen_port = {port}"), ("/etc/pgbouncer/userlist.txt", users),
         })
             text = text.Contains(there, StringComparison.Ordinal)
                 ? text.Replace(there, here, StringComparison.Ordinal)
                 : throw new InvalidDataException($"{Shipped} has no '{there}'");
+        if (tls is not null)
+        {
+            text += $"client_tls_sslmode = require\nclient_tls_cert_file = {tls.Certificate}\nclient_tls_key_file = {tls.Key}\n"
+                + $"server_tls_sslmode = verify-ca\nserver_tls_ca_file = {tls.Authority}\n";
+        }
         await File.WriteAllTextAsync($"{name}.ini", text);
         await File.WriteAllTextAsync(users, $"\"{Admin}\" \"{AdminPassword}\"\n\"postgres\" \"{HarnessNode.SuperuserPassword}\"\n");
         string root = Environment.GetEnvironmentVariable("PGBOUNCER_SERVER") is { Length: > 0 } given ? given : "/";
@@ -46,7 +54,7 @@ internal sealed class PgBouncer : IAsyncDisposable
         ProcessStartInfo start = Product.Prepare(cluster.Root, "/bin/sh",
             ["-c", "log=$1; shift; exec env \"$@\" >>\"$log\" 2>&1 </dev/null", "sh", $"{name}.log", $"LD_LIBRARY_PATH={libraries}",
                 Path.Combine(root, "usr/sbin/pgbouncer"), $"{name}.ini"]);
-        return new(Process.Start(start)!, port, sharedPort is null ? "127.0.0.1" : name);
+        return new(Process.Start(start)!, address, port, sharedPort is null ? address : name);
     }
 
     /// <summary>The section <c>pooler</c> of the nodes that know these poolers.</summary>
@@ -59,7 +67,7 @@ internal sealed class PgBouncer : IAsyncDisposable
     /// <summary>How an application connects.</summary>
     public string ConnectionString => new NpgsqlConnectionStringBuilder
     {
-        Host = "127.0.0.1", Port = Port, Username = "postgres", Password = HarnessNode.SuperuserPassword, Database = Database, Pooling = false,
+        Host = address, Port = Port, Username = "postgres", Password = HarnessNode.SuperuserPassword, Database = Database, Pooling = false,
         NoResetOnClose = true, Timeout = 10, CommandTimeout = 60,
     }.ConnectionString;
 
