@@ -28,7 +28,7 @@ public sealed class LivenessTests
     public Task Lasting_faults_do_not_keep_new_clients_from_committing() => RunAsync("lasting", async (cluster, workload, client) =>
     {
         IEnumerable<LastingFault> schedule = IsLong
-            ? UntilTheEnd(LastingFault.Draw(Seed, Chosen(LastingFault.All, static fault => fault.Name)))
+            ? UntilTheEnd(LastingFault.Draw(Seed, Settings.Chosen(LastingFault.All, static fault => fault.Name)))
             : [new(ServiceFault.PauseReplay, Victim.SyncStandby, true), new(ServiceFault.StopWalSenders, Victim.Primary, true)];
         var striker = new LastingStriker(cluster, new(cluster, workload.Ledger, report.Say), client);
         List<TimeSpan> outages = [];
@@ -75,18 +75,13 @@ public sealed class LivenessTests
     private static IEnumerable<Load> DrawLoads()
     {
         var random = new Random(Seed);
-        Load[] round = Chosen(Enum.GetValues<Load>(), static load => load.ToString());
+        Load[] round = Settings.Chosen(Enum.GetValues<Load>(), static load => load.ToString());
         while (true)
         {
             random.Shuffle(round);
             foreach (Load load in round) yield return load;
         }
     }
-
-    /// <summary>CHAOS_ONLY restricts a run to a list of names.</summary>
-    private static T[] Chosen<T>(IReadOnlyList<T> all, Func<T, string> name) => Settings.Has("CHAOS_ONLY")
-        ? [.. Settings.Text("CHAOS_ONLY", "").Split(',').Select(wanted => Assert.Single(all, one => name(one) == wanted))]
-        : [.. all];
 
     private IEnumerable<T> UntilTheEnd<T>(IEnumerable<T> schedule) =>
         schedule.TakeWhile((_, index) => index == 0 || watch.Elapsed.TotalMinutes < Minutes);

@@ -20,9 +20,9 @@ internal static class Results
         Write(directory, "hand-promotions", history.HandPromotions);
         Write(directory, "loss-claims", history.LossClaims);
         Write(directory, "final", history.Final);
+        foreach (string log in Directory.EnumerateFiles(cluster.Root, "*.log")) Copy(log, Path.Combine(directory, Path.GetFileName(log)));
         foreach (ChaosNode node in cluster.Nodes)
         {
-            foreach (string log in Directory.EnumerateFiles(cluster.Root, node.Name + "*.log")) Copy(log, Path.Combine(directory, Path.GetFileName(log)));
             foreach (string log in Find(node.DataDisk.Path, "postgres*.log")) Copy(log, Path.Combine(directory, $"{node.Name}.{Path.GetFileName(log)}"));
             foreach (string file in Find(node.RaftDirectory, "*"))
                 Copy(file, Path.Combine(directory, node.Name + ".raft", Path.GetRelativePath(node.RaftDirectory, file)));

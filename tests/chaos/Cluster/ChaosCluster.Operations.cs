@@ -12,7 +12,7 @@ internal sealed partial class ChaosCluster
     public async Task SetModeAsync(string mode, bool isStrict)
     {
         var patch = new JsonObject { ["synchronous_mode"] = mode, ["synchronous_mode_strict"] = isStrict };
-        int standbys = mode switch { "off" => 0, "on" => 1, _ => DataNodes.Count - 1 };
+        int standbys = mode switch { "off" => 0, "on" => 1, _ => DataNodes.Count(static node => node.IsVoter) - 1 };
         await MakeSynchronousAsync(standbys, "'sync', 'quorum'", patch.ToJsonString());
         await Wait.UntilAsync("the Raft log to have the synchronous standbys", async () =>
             (await WhereAsync(IsSyncStandbyAsync)).Length == standbys

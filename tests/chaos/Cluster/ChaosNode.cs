@@ -135,7 +135,7 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     public override string ConnectionString(string database = "postgres") => new NpgsqlConnectionStringBuilder(base.ConnectionString(database))
     {
         // A cancelled commit would be answered with success although no standby has it: a connection that takes too long is broken instead.
-        Timeout = 3, CommandTimeout = 20, CancellationTimeout = -1,
+        Timeout = cluster.Options.LoginSeconds, CommandTimeout = cluster.Options.StatementSeconds, CancellationTimeout = -1,
     }.ConnectionString;
 
     public string WorkloadConnectionString => ConnectionString();

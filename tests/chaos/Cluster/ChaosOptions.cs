@@ -32,6 +32,12 @@ internal sealed record ChaosOptions() : HarnessOptions("chaos", Ttl: 10, LoopWai
     /// <summary>Changes a data node's <c>postgresql</c> section.</summary>
     public Action<ChaosNode, JsonNode>? ConfigurePostgres { get; init; }
 
+    /// <summary>How long clients wait for a login.</summary>
+    public int LoginSeconds { get; init; } = 3;
+
+    /// <summary>How long clients wait for a statement.</summary>
+    public int StatementSeconds { get; init; } = 20;
+
     /// <summary>Whether the group begins in failsafe mode.</summary>
     public bool Failsafe { get; init; }
 }

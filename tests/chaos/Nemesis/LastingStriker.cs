@@ -48,7 +48,7 @@ internal sealed class LastingStriker(ChaosCluster cluster, Striker striker, NewC
         {
             ChaosNode leader = await cluster.RaftLeaderAsync();
             if (leader != primary) return leader;
-            await cluster.CommandAsync("raft", "transfer", cluster.Nodes.Last(node => node != primary).Name, "--force");
+            await cluster.CommandAsync("raft", "transfer", cluster.Nodes.Last(node => node != primary && node.IsVoter).Name, "--force");
             return null;
         });
     }
