@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using Patroni.Raft.Bench;
 using Patroni.Raft.Bench.Faults;
 using Patroni.Raft.Bench.Load;
+using Patroni.Raft.Bench.Profile;
 
 const string Usage = """
     Measures patroni-raft against Patroni with etcd on this machine and prints one markdown table. Start it with bench/run.
@@ -11,18 +12,27 @@ const string Usage = """
                                   default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults, probes, load, rolling, upgrade and non-voters run only when named, and print their own tables
+                                  faults, probes, load, rolling, upgrade, non-voters, profile and rejoin run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
       --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
-      --runs N                    repetitions of every scenario (default 5)
+      --runs N                    repetitions of every scenario (default 5; 50 with --only rejoin)
       --commit-seconds N          length of each commit measurement, all repetitions together (default 10)
       --idle-seconds N            length of the idle measurement (default 60)
       --load-seconds N            length of each load on the REST API (default 10)
       --lease-seconds N           how long a cluster at its lowest timing is loaded to see whether it keeps its lease (default 60)
       --raw FILE                  where raw numbers are appended, one JSON object a line; bench/run sets it, and saves them in bench/results/
+
+    With --only profile (--runs is the number of clusters per system, default 3):
+      --rows NAME[,NAME...]       only these rows: switchover, slow-archive, backlog, checkpoint, host-loss
+      --switchovers N             runs of each of the first three rows per cluster (default 3)
+      --backlog N                 WAL segments of the backlog (default 20)
+      --checkpoint-seconds N      length of the long checkpoint (default 135)
+
+    With --only rejoin:
+      --crashes N                 runs on one cluster, before a new cluster is made (default 8)
 
     With --only load (0 omits a row):
       --idle-switchovers N        switchovers without load (default 50)
@@ -71,6 +81,14 @@ if (Number("parallel", 1) < 1 || (faults is not null && !only.Contains("faults")
     return 2;
 }
 
+var profileRows = ProfileRow.All(Number("backlog", 20), Math.Max(1, Number("checkpoint-seconds", 135)));
+var rowNames = values.GetValueOrDefault("rows")?.Split(',');
+if (rowNames?.Except(profileRows.Select(row => row.Name)).FirstOrDefault() is { } unknownRow)
+{
+    Console.Error.WriteLine($"There is no row {unknownRow}. Choose from: {string.Join(", ", profileRows.Select(row => row.Name))}.");
+    return 2;
+}
+
 var options = new BenchOptions(
     [.. systems.Where(_ => only is not ["load"]).Select(name => name switch
     {
@@ -80,7 +98,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -128,6 +146,18 @@ try
         var counts = new LoadOptions(Number("idle-switchovers", 50), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
             Number("crashes", 15), Number("baseline-runs", 3), Number("patroni-crashes", 1), Number("scale", 30), Number("wal-mib", 64));
         exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
+    }
+
+    if (only.Contains("rejoin"))
+    {
+        await new RejoinTable(workplace).PrintAsync(Number("runs", 50), Math.Max(1, Number("crashes", 8)), stop.Token);
+    }
+
+    if (only.Contains("profile"))
+    {
+        var table = new ProfileTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])],
+            [.. profileRows.Where(row => rowNames?.Contains(row.Name) ?? true)]);
+        exitCode = await table.PrintAsync(Number("runs", 3), Number("switchovers", 3), stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("faults"))

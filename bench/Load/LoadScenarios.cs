@@ -8,7 +8,8 @@ namespace Patroni.Raft.Bench.Load;
 /// <param name="Rejoin">From the fault until one node is the primary and all others stream from it.</param>
 /// <param name="Lost">Acknowledged rows that the final primary does not have.</param>
 /// <param name="Failure">Why the operation did not do what was requested; null after success.</param>
-internal sealed record LoadRun(TimeSpan Outage, TimeSpan Rejoin, int Lost, string? Failure);
+/// <param name="Repair">From the fault until the repair begins, such as the return of a host.</param>
+internal sealed record LoadRun(TimeSpan Outage, TimeSpan Rejoin, int Lost, string? Failure, TimeSpan Repair);
 
 /// <summary>The scenarios of <see cref="LoadTable"/> on one cluster. Each leaves the cluster ready for the next.</summary>
 internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
@@ -100,12 +101,14 @@ internal sealed class LoadScenarios(ManagedCluster cluster, Workplace workplace)
             // The sessions of a killed postmaster commit for a moment longer.
             while (load is { HasExited: false } && failure is null && watch.Elapsed < Limit) await Task.Delay(10);
             await writer.MoreAsync(20);
-            await repair(former, await Wait.ForAsync("a primary", () => PrimaryAsync(streaming: 0)));
+            var primary = await Wait.ForAsync("a primary", () => PrimaryAsync(streaming: 0));
+            var repaired = watch.Elapsed;
+            await repair(former, primary);
             await WholeAsync();
             var rejoin = watch.Elapsed;
             await writer.MoreAsync(20);
             var (outage, _, lost) = await writer.FinishAsync();
-            return new(outage, rejoin, lost, failure);
+            return new(outage, rejoin, lost, failure, repaired);
         }
         finally
         {

@@ -146,7 +146,7 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
     private static void Tell(string system, Row row, string text) =>
         Console.Error.WriteLine($"{DateTime.Now:HH:mm:ss.fff} {system}, {Titles[(int)row]}: {text}");
 
-    private static void SaveLogs(ManagedCluster cluster, string name)
+    public static void SaveLogs(ManagedCluster cluster, string name)
     {
         var target = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "load", name)).FullName;
         foreach (var node in cluster.Nodes)
@@ -177,24 +177,15 @@ internal sealed class LoadTable(Workplace workplace, IReadOnlyList<string> syste
         }
 
         Console.WriteLine();
-        if ((IdleOutages(Ours), IdleOutages(Plain)) is ([_, ..] ours, [_, ..] plain))
-            Console.WriteLine($"The median idle switchover takes {Median(ours) / Median(plain):0.00} times as long as with PostgreSQL alone.\n");
+        if ((IdleOutages(Ours), IdleOutages(Plain)) is ({ Count: > 0 } ours, { Count: > 0 } plain))
+            Console.WriteLine($"The median idle switchover takes {ours.Against(plain)} times as long as with PostgreSQL alone.\n");
     }
 
-    private double[] IdleOutages(string system) =>
-    [
-        .. runs.Where(one => one is { Row: Row.IdleSwitchover, Run.Failure: null } && one.System == system)
-            .Select(static one => one.Run!.Outage.TotalSeconds).Order(),
-    ];
-
-    private static double Median(double[] sorted) => (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
+    private Durations IdleOutages(string system) =>
+        new(runs.Where(one => one is { Row: Row.IdleSwitchover, Run.Failure: null } && one.System == system).Select(static one => one.Run!.Outage));
 
     private string NameOf(string system) =>
         system == Plain ? "PostgreSQL alone" : Report.FirstLine(system == Patroni ? workplace.Patroni : workplace.PatroniRaft, "--version");
 
-    private static string MedianAndMaximum(IEnumerable<TimeSpan> times)
-    {
-        double[] seconds = [.. times.Select(static time => time.TotalSeconds).Order()];
-        return seconds.Length == 0 ? "- | -" : $"{Median(seconds):0.00} s | {seconds[^1]:0.00} s";
-    }
+    private static string MedianAndMaximum(IEnumerable<TimeSpan> times) => new Durations(times).MedianAndMaximum;
 }
