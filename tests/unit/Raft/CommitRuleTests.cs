@@ -51,6 +51,29 @@ public sealed class CommitRuleTests : LogTestBase
         }
     }
 
+    [Fact]
+    public async Task Finding_21_a_late_round_brings_every_committed_entry_and_no_other()
+    {
+        var path = Directory.CreateTempSubdirectory("raft-idle").FullName;
+        try
+        {
+            await using var log = Open(NewDisk(), new LogStoreOptions(RetainedBytes: 0));
+            await log.IncrementTermAsync(Self);
+            await log.AppendOwnAsync(NoOp(1));
+            for (var i = 2; i <= 6; i++) await log.AppendOwnAsync(Command(1, $"entry {i}"));
+            log.Agree(new(1, log.LastIndex));
+            log.Commit(5);
+            await using var durable = new DurableLog(log, null!, null!, RaftAddress.Parse("127.0.0.1:1"), path, batchBytesLimit: 1 << 20);
+
+            Assert.Equal(5, (await SendAsync(durable, 2, 2)).LastIndex);
+            Assert.Equal(5, (await SendAsync(durable, 6, 3)).LastIndex);
+        }
+        finally
+        {
+            Directory.Delete(path, true);
+        }
+    }
+
     /// <summary>A follower that shows entries which its disk still writes would let its leader count them.</summary>
     [Fact]
     public async Task Entries_that_are_replaced_in_the_batch_that_brings_others_show_none_of_these_before_they_are_durable()
