@@ -3,6 +3,7 @@ using System.Net;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Logins;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.State;
@@ -46,24 +47,42 @@ internal sealed class RouteWatch(ReplicatedCluster cluster)
     /// Waits until the routes of an order lead to a primary, as long as there is one by the log; and not for long where nothing can be seen from here.
     /// </summary>
     public Task LeadAsync(ClientHold hold, TimeSpan limit, CancellationToken cancellation) =>
-        Task.WhenAll(hold.Routes.Select(route => LeadAsync(hold, route, limit, cancellation)));
+        Task.WhenAll(hold.Routes.Select(route => LeadAsync(route, () => IsDue(cluster.Current.State, hold), limit, cancellation)));
 
-    private async Task LeadAsync(ClientHold hold, string route, TimeSpan limit, CancellationToken cancellation)
+    private static bool IsDue(ClusterState state, ClientHold hold) => state.HeldClients?.Index == hold.Index && ClientWatch.IsOver(state);
+
+    internal static async Task LeadAsync(string route, Func<bool> isDue, TimeSpan limit, CancellationToken cancellation)
     {
         if (!Endpoint.TryParse(route, out string host, out int? port) || port is not { } number) return;
         long began = BootClock.NowMs;
         TimeSpan patience = FirstLimit;
-        for (int answers = 0; answers < AnswersInARow;)
+        using var attempting = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        // Attempts overlap: a load balancer may still try the former primary, and the new primary may be slow to answer.
+        List<Task<RouteAnswer>> attempts = [];
+        while (!HaveAnswered(attempts) && isDue())
         {
-            ClusterState state = cluster.Current.State;
-            if (state.HeldClients?.Index != hold.Index || !ClientWatch.IsOver(state)) return;
-            RouteAnswer answer = await Route.AskAsync(new(host, number), patience, cancellation);
-            // A load balancer that has not given up the former primary tries it for a second; asked anew it may know better. A busy machine needs more time.
+            Task<RouteAnswer> attempt = Route.AskAsync(new(host, number), QueryTimeout.SlowLogin, attempting.Token);
+            attempts.Add(attempt);
+            await Task.WhenAny([attempt, Task.Delay(patience, cancellation), .. attempts.Where(static earlier => !earlier.IsCompleted)]);
+            RouteAnswer answer = attempt.IsCompleted ? await attempt : RouteAnswer.Silent;
             if (answer == RouteAnswer.Silent && patience < AnswerLimit) patience *= 1.5;
-            answers = answer == RouteAnswer.Answers ? answers + 1 : 0;
             long waitedMs = BootClock.NowMs - began;
-            if (waitedMs > limit.TotalMilliseconds || (answer == RouteAnswer.Unreachable && waitedMs > BlindMs)) return;
-            if (answers == 0) await Task.Delay(Pause, cancellation);
+            if (waitedMs > limit.TotalMilliseconds) break;
+            if (answer == RouteAnswer.Answers) continue;
+            if (waitedMs > BlindMs && await Route.ConnectAsync(new(host, number), AnswerLimit, cancellation) is not null) break;
+            await Task.Delay(Pause, cancellation);
         }
+        await attempting.CancelAsync();
+    }
+
+    private static bool HaveAnswered(List<Task<RouteAnswer>> attempts)
+    {
+        int answers = 0;
+        foreach (Task<RouteAnswer> attempt in attempts)
+        {
+            answers = attempt is { IsCompletedSuccessfully: true, Result: RouteAnswer.Answers } ? answers + 1 : 0;
+            if (answers == AnswersInARow) return true;
+        }
+        return false;
     }
 }

@@ -91,6 +91,18 @@ public sealed class PgBouncerTests : IDisposable
     }
 
     [Fact]
+    public async Task Answers_that_arrive_after_later_attempts_end_the_wait_for_a_route()
+    {
+        Task leading = RouteWatch.LeadAsync(Address.ToString(), static () => true, TimeSpan.MaxValue, default);
+        List<Socket> servers = [];
+        while (servers.Count < 4) servers.Add(await listener.AcceptSocketAsync());
+        Assert.False(leading.IsCompleted);
+        foreach (Socket server in servers.Take(3)) await server.SendAsync("N"u8.ToArray());
+        await leading.WaitAsync(Long);
+        servers.ForEach(static server => server.Dispose());
+    }
+
+    [Fact]
     public async Task A_route_leads_to_a_server_to_nobody_or_cannot_be_seen()
     {
         PostgresAddress address = Address;
