@@ -23,6 +23,20 @@ public sealed partial class ActionExecutor
 {
     private const int SettleMs = 50;
     private Task<ClusterRunState?> runState = Task.FromResult<ClusterRunState?>(null);
+    private Task leavingArchiver = Task.CompletedTask;
+
+    /// <summary>Carries out <see cref="RequestFastShutdown"/>. Like the agent's own stops, it does not wait for the archive.</summary>
+    internal void HastenShutdown()
+    {
+        instance.Controller.RequestFastShutdown();
+        if (!leavingArchiver.IsCompleted) return;
+        leavingArchiver = Task.Run(async () =>
+        {
+            if (Archiver.Find(instance.Controller.Current, instance.Settings.DataDir) is not { } archiver) return;
+            archiver.Finish();
+            await LeaveArchiverAsync(archiver, Task.Delay(FenceLimit));
+        });
+    }
 
     private async Task<ActionOutcome> StopAsync(StopAction action, ActionContext context, CancellationToken cancellation)
     {

@@ -31,6 +31,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     private Task<bool>? login;
     private bool wasLoginBroken;
     private long answers;
+    private long? unansweredSinceMs;
     private int series;
 
     /// <summary>The latest result. One from before an interruption, such as a restart of the primary, does not count. For the HA loop.</summary>
@@ -61,7 +62,8 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
                 counted = Interlocked.Read(ref answers);
                 Publish(new(now.Series, result));
                 // PostgreSQL logs every failed connection.
-                bool hurries = result is { Answer: PortAnswer.Refused or PortAnswer.Silent } or { IsBusy: true };
+                bool hurries = result is { Answer: PortAnswer.Refused or PortAnswer.Silent } or { IsBusy: true }
+                    || (result.Answer == PortAnswer.Answered && unansweredSinceMs is not null);
                 await Task.Delay(hurries ? RetryPause : TimeSpan.FromMilliseconds(now.Target.IntervalMs), ending);
             }
         }
@@ -81,13 +83,17 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         Task<PortAnswer[]> attempts = Task.WhenAll(endpoints.Select(endpoint => AttemptAsync(endpoint, isLocal)));
         await ((Task)attempts.WaitAsync(Silence, ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         (long Ticks, long Faults)? after = isLocal ? Work() : null;
-        // The postmaster has forked, and the new backend may only be slow to start.
-        if (after?.Ticks == before?.Ticks && after?.Faults != before?.Faults)
-            await ((Task)attempts.WaitAsync(QueryTimeout.SlowLogin - Silence, ending)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (Interlocked.Read(ref answers) != counted)
+        {
+            unansweredSinceMs = null;
             return new(now.Target.Epoch, isLocal && await IsLoginBrokenAsync() ? PortAnswer.Failed : PortAnswer.Answered);
+        }
         if (attempts.IsCompletedSuccessfully && await attempts is var results && !results.Contains(PortAnswer.Silent))
             return new(now.Target.Epoch, results.Contains(PortAnswer.Failed) ? PortAnswer.Failed : PortAnswer.Refused);
+        // The postmaster has forked, and the new backend may only be slow to start. A later probe counts its answer.
+        unansweredSinceMs ??= BootClock.NowMs - StallRules.SilenceMs;
+        if (after?.Ticks == before?.Ticks && after?.Faults != before?.Faults && BootClock.NowMs - unansweredSinceMs < QueryTimeout.SlowLogin.TotalMilliseconds)
+            return new(now.Target.Epoch, PortAnswer.Answered);
         // A storm of connections can crowd the probe out of the queue while the postmaster works through it.
         // Processor time alone proves nothing: a postmaster without file descriptors retries accept() for ever.
         return after?.Ticks != before?.Ticks && after?.Faults != before?.Faults

@@ -148,7 +148,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
                 parts.Stops.Begin(order);
                 break;
             case RequestFastShutdown:
-                parts.Instance.Controller.RequestFastShutdown();
+                parts.Executor.HastenShutdown();
                 break;
             case EndAgent end:
                 if (!ended.Task.IsCompleted) LogEnding(parts.Log, end.IsError ? "see the reason above" : "shutdown requested");

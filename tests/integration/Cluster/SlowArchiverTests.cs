@@ -42,6 +42,21 @@ public sealed class SlowArchiverTests
             await archive.IsCompleteAsync();
         });
 
+    [Fact]
+    public Task A_shutdown_from_outside_does_not_wait_for_the_archiver() => GatedArchive.RunAsync(
+        ClusterOptions.Calm with { DataNodes = 1 }, restores: false, async (cluster, archive) =>
+        {
+            TestNode primary = await HoldAsync(cluster, archive);
+            int postmaster = primary.PostmasterId();
+
+            ProcessControl.Signal(postmaster, ProcessControl.SigTerm);
+            await Wait.UntilAsync("a new postmaster", async () => await primary.TrySqlAsync("SELECT true") is true && primary.PostmasterId() != postmaster);
+            archive.Open($"held-{primary.Name}");
+
+            await archive.IsCompleteAsync();
+        },
+        static (dynamic, _) => dynamic["primary_stall_timeout"] = 10);
+
     /// <summary>Without slots, only the old primary has these segments.</summary>
     [Fact]
     public Task The_backlog_of_an_archive_library_survives_recycling_and_a_reclone() => GatedArchive.RunAsync(TwoCopies, restores: false,
