@@ -226,7 +226,7 @@ public static partial class AttachedDirectories
                 throw new IOException(
                     $"cannot use {directory.Path} for WAL: it contains {name}, which is not a WAL file; "
                         + "set waldir to another directory, or move the files away if no other server uses them");
-            if (name.Length == 24 && directory.Proof != 0 && SystemOf(entry) is { } system && system != directory.Proof)
+            if (name.Length == 24 && WalName().IsMatch(name) && directory.Proof != 0 && SystemOf(entry) is { } system && system != directory.Proof)
                 throw new IOException(
                     $"cannot use {directory.Path} for WAL: {name} has system identifier {system}, but this node's was "
                         + $"{directory.Proof}; set waldir to another directory, or move the files away if no other server uses them");

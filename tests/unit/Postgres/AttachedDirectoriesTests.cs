@@ -42,10 +42,12 @@ public sealed class AttachedDirectoriesTests : IDisposable
     [InlineData(".wal-g/prefetch/running")]
     [InlineData("walg_data/walg_archive_status")]
     [InlineData(".wal-e/prefetch")]
+    [InlineData("pgsql_tmp.unarchived-wal")]
     public void Directories_of_archiving_tools_are_removed_with_the_WAL(string directory)
     {
         Make();
         Directory.CreateDirectory(Path.Combine(Wal, directory));
+        AttachedDirectories.Learn(settings, System, 15);
         DataDirectory.Wipe(settings, Proof, Permits.Remove);
         Assert.Empty(Directory.EnumerateFileSystemEntries(Wal));
     }
