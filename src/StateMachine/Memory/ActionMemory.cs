@@ -9,6 +9,8 @@ public sealed record ActionMemory
 {
     /// <summary>How the last action ended.</summary>
     public ActionResult? Last { get; init; }
+    /// <summary>When the last action ended that did more than write settings, or null.</summary>
+    public long? ServerChangedMs { get; init; }
     /// <summary>What was tried in vain.</summary>
     public ActionAttempts Attempts { get; init; } = ActionAttempts.None;
     /// <summary>How the data came here in this life of the agent.</summary>
@@ -34,6 +36,7 @@ public sealed record ActionMemory
     internal ActionMemory After(ActionResult ended) => this with
     {
         Last = ended,
+        ServerChangedMs = ended.Kind == ActionKind.Follow ? ServerChangedMs : ended.EndedMs,
         Attempts = Attempts.Observe(ended),
         Origin = !ended.Succeeded ? Origin : ended.Kind switch
         {

@@ -42,8 +42,7 @@ internal static class PlannedStops
 
     /// <summary>The preparation that runs, or that has just ended and has not been used; otherwise null.</summary>
     public static StopPreparation? Current(NodeObservation world, NodeMemory memory) =>
-        world.Action.Preparation is { } latest && !(world.NowMs - latest.EndedMs >= ValidMs)
-        && !(memory.Actions.Last is { Kind: not ActionKind.Follow } last && last.EndedMs >= latest.EndedMs)
+        world.Action.Preparation is { } latest && !(world.NowMs - latest.EndedMs >= ValidMs) && !(memory.Actions.ServerChangedMs >= latest.EndedMs)
             ? latest
             : null;
 

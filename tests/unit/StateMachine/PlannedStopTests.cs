@@ -33,6 +33,15 @@ public sealed class PlannedStopTests
         Assert.Equal("switchover.no-candidate", Rule(new(0) { EndedMs = NowMs }));
     }
 
+    [Fact]
+    public void A_checkpoint_from_before_the_last_promotion_is_repeated()
+    {
+        Request();
+        NodeView view = Primary(new(0) { EndedMs = NowMs - 3 });
+        NodeMemory memory = view.Memory.After(new(ActionKind.Promote, true, "", NowMs - 2, "")).After(new(ActionKind.Follow, true, "", NowMs - 1, ""));
+        Assert.Equal("stop.prepare", NodeDecisions.Decide(view with { Memory = memory }).Rule.Id);
+    }
+
     [Theory]
     [InlineData(HandoverKind.Switchover, "switchover.stop-failed")]
     [InlineData(HandoverKind.Failover, "switchover.stop")]
