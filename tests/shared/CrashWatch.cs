@@ -15,11 +15,11 @@ internal static class CrashWatch
     private const long PidfdOpen = 434, GetInfo = 0xC040FF0B;
     private const int InfoExit = 8;
 
-    private static readonly ConcurrentDictionary<(int Process, int Signal), bool> Sent = [];
+    private static readonly ConcurrentDictionary<(int Process, int Signal), long> Sent = [];
     private static readonly Dictionary<int, (string Command, SafeFileHandle Handle)> Watched = [];
     private static readonly List<(string Command, Process Process)> Children = [];
     private static readonly List<(string Command, int Process, int Signal)> Deaths = [];
-    private static readonly HashSet<string> Roots = [];
+    private static readonly Dictionary<string, long> Roots = [];
     private static readonly Lock Gate = new();
     private static readonly Timer Looks = new(static _ => Look());
 
@@ -28,7 +28,7 @@ internal static class CrashWatch
     /// <summary>Watches the agents and guards whose command lines name a directory, and returns that directory.</summary>
     public static string Begin(string root)
     {
-        lock (Gate) Roots.Add(root);
+        lock (Gate) Roots[root] = Stopwatch.GetTimestamp();
         Looks.Change(0, 500);
         return root;
     }
@@ -40,7 +40,8 @@ internal static class CrashWatch
     }
 
     /// <summary>Call this before a signal is sent. An agent kills a guard that was stopped.</summary>
-    public static void Expect(int process, int signal) => Sent[(process, signal == ProcessControl.SigStop ? ProcessControl.SigKill : signal)] = true;
+    public static void Expect(int process, int signal) =>
+        Sent[(process, signal == ProcessControl.SigStop ? ProcessControl.SigKill : signal)] = Stopwatch.GetTimestamp();
 
     /// <summary>Throws if a process of the directory has crashed since the last call.</summary>
     public static void Check(string root)
@@ -50,11 +51,16 @@ internal static class CrashWatch
             Look();
             var own = Deaths.FindAll(death => death.Command.Contains(root + "/", StringComparison.Ordinal));
             Deaths.RemoveAll(own.Contains);
-            string[] crashes = [.. own.Where(static death => !Sent.ContainsKey((death.Process, death.Signal))).DistinctBy(static death => death.Process)
+            string[] crashes = [.. own.Where(death => !IsIntended(root, death.Process, death.Signal)).DistinctBy(static death => death.Process)
                 .Select(static death => $"process {death.Process} ({death.Command}) died by signal {death.Signal}, which the test did not send")];
             if (crashes.Length > 0) throw new InvalidOperationException(string.Join("; ", crashes));
         }
     }
+
+    /// <summary>Process IDs are reused, so signals of earlier tests do not count. An agent logs when it kills a guard that hangs.</summary>
+    private static bool IsIntended(string root, int process, int signal) => Sent.GetValueOrDefault((process, signal)) > Roots[root]
+        || (signal == ProcessControl.SigKill && Directory.Exists(root) && Directory.EnumerateFiles(root, "*.log").SelectMany(File.ReadLines)
+            .Any(line => line.Contains($"The guard (process {process}) does not respond", StringComparison.Ordinal)));
 
     private static void Look()
     {
@@ -86,7 +92,7 @@ internal static class CrashWatch
         string command = string.Join(' ', words);
         // A child has the command line of its parent until it executes its program, but only one thread.
         if (!words.Take(3).Any(static word => word is "run" or "witness" or "guard") || words.Contains("--validate-config")
-            || !Roots.Any(root => command.Contains(root + "/", StringComparison.Ordinal)) || Directory.GetDirectories($"/proc/{id}/task").Length < 2)
+            || !Roots.Keys.Any(root => command.Contains(root + "/", StringComparison.Ordinal)) || Directory.GetDirectories($"/proc/{id}/task").Length < 2)
             return false;
         nint descriptor = syscall(PidfdOpen, id, 0);
         return descriptor >= 0 && Watched.TryAdd(id, (command, new(descriptor, ownsHandle: true)));

@@ -56,8 +56,8 @@ internal sealed partial class ChaosCluster : HarnessCluster<ChaosNode>
         foreach (Disk disk in Nodes.SelectMany(static node => node.Disks)) disk.Remove();
         Addresses.Dispose();
         Network.Dispose();
-        if (Environment.GetEnvironmentVariable("CHAOS_KEEP") != "1") await RemoveAsync(Root);
         CrashWatch.Check(Root);
+        if (Environment.GetEnvironmentVariable("CHAOS_KEEP") != "1") await RemoveAsync(Root);
     }
 
     /// <summary>What the cluster file says otherwise than that of every test: networks of its own, small disks, nobody who repairs by hand.</summary>

@@ -44,6 +44,7 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             output.WriteLine(printed.ToString());
             if (from >= 17) writer.Resume();
             await writer.MoreAsync(5);
+            await SlotCopiedAsync(to, standby);
             Assert.Equal((to, to, null), (await primary.MajorAsync(), await standby.MajorAsync(), await reserve.MajorAsync()));
             Assert.Equal(100, await primary.SqlAsync<long>("SELECT count(*) FROM fleeting"));
             Assert.Equal(1, await primary.SqlAsync<long>("SELECT count(*) FROM pg_stats WHERE tablename = 'plain' AND attname = 'id'"));
@@ -57,6 +58,7 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             standby.Start();
             await Wait.UntilAsync("the standby to stream again", () => standby.StreamsAsync());
             await cluster.UpgradeAsync(0, "finish");
+            await SlotCopiedAsync(to, reserve);
             await cluster.AllRunAsync(to);
             Assert.Empty(cluster.Leftovers());
             Assert.Equal(lives, cluster.Nodes.Select(static node => node.Life));
@@ -81,6 +83,10 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             if (hasChecksums) await VerifyChecksumsAsync(cluster, to);
         });
     }
+
+    /// <summary>Before version 17, a standby restarts to copy the logical slot.</summary>
+    private static Task SlotCopiedAsync(int major, TestNode standby) => Wait.UntilAsync($"the logical slot on {standby.Name}", async () =>
+        major >= 17 || await standby.TrySqlAsync("SELECT true FROM pg_replication_slots WHERE slot_name = 'feed'") is true);
 
     /// <summary>The packages of the old version may be more recent than those of the new one, and record column options that it cannot restore.</summary>
     private static async Task DropNewerOptionsAsync(TestCluster cluster, TestNode primary, int to)

@@ -233,10 +233,12 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         writer.Resume();
         await writer.MoreAsync(5);
         // The later WAL goes to a file that the snapshots do not have.
-        await old.SqlAsync("SELECT pg_switch_wal()");
+        string switched = await old.SqlAsync<string>("SELECT pg_switch_wal()::text");
         await cluster.SetTtlAsync(ShortTtl);
         TestNode reverted = await cluster.StrictStandbyAsync();
         await WriteAndReportAsync(cluster, writer);
+        await Wait.UntilAsync("a lease renewal with the later WAL", async () =>
+            await old.SqlAsync<bool>($"SELECT '{(await cluster.StateAsync())["lifecycle"]!["lease"]!["last_lsn"]}'::pg_lsn > '{switched}'"));
 
         old.Crash();
         reverted.Crash();

@@ -49,6 +49,8 @@ public sealed class MigrationTests(ITestOutputHelper output)
                     Assert.DoesNotContain(cluster.Nodes, patroni.IsRunning);
                     await GoesOnAsync("over");
 
+                    // The last step of the rollback kills the guards.
+                    foreach (int guard in cluster.Nodes.SelectMany(static node => node.Guards)) CrashWatch.Expect(guard, ProcessControl.SigKill);
                     await WalkAsync(cluster, product, page, back..end);
                     await patroni.WholeAsync();
                     Assert.DoesNotContain(cluster.Nodes, static node => node.AgentRuns || node.GuardId() is not null);

@@ -111,7 +111,7 @@ internal sealed class TestCluster : HarnessCluster<TestNode>
             new GuardFiles(node.DataDirectory).Remove();
         }));
         foreach (TestNode node in Nodes) node.RaftProxy?.Dispose();
-        await RemoveAsync(Root);
         CrashWatch.Check(Root);
+        await RemoveAsync(Root);
     }
 }
