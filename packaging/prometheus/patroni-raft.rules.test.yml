@@ -194,7 +194,7 @@ tests:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
               summary: The WAL archive of a has a gap
-              description: "A recovery from an older backup ends at the gap. Take a new base backup. `patroni-raft archive` lists the files."
+              description: "A recovery from an older backup ends at the gap. `patroni-raft archive` lists the files and the remedies."
       - eval_time: 10m
         alertname: PatroniRaftArchiveBacklog
         exp_alerts:

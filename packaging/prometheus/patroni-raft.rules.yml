@@ -107,7 +107,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The WAL archive of {{ $labels.scope }} has a gap
-          description: "A recovery from an older backup ends at the gap. Take a new base backup. `patroni-raft archive` lists the files."
+          description: "A recovery from an older backup ends at the gap. `patroni-raft archive` lists the files and the remedies."
 
       - alert: PatroniRaftArchiveBacklog
         expr: patroni_raft_archive_backlog_files > 0 and changes(patroni_raft_archive_backlog_files[5m]) == 0

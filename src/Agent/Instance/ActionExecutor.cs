@@ -129,7 +129,10 @@ public sealed partial class ActionExecutor(
             // An agent that was killed while it took restored data left names between two steps, and no tool that fills tablespaces gets by those.
             if (action is RewindAction or CloneAction or RemoveDataAction) new RestoredCopy(instance.Settings).Settle(instance.Controller);
             if (action is RewindAction or CloneAction or RemoveDataAction or RestoreAction && Backlog is not null)
+            {
                 await Backlog.EvacuateAsync(ReportStalled, cancellation);
+                if (action is not RestoreAction) await Backlog.AwaitCallsAsync(action.Limits.ArchiveCallMs, ReportStalled, cancellation);
+            }
             ActionOutcome outcome = await DispatchAsync(action, context with { Limits = action.Limits }, cancellation);
             if (outcome.Failure is { } failure) LogFailed(name, failure);
             else LogDone(name);

@@ -97,6 +97,27 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         }
     }
 
+    /// <summary>Lets running calls finish before their files are deleted. The backlog has its own copies.</summary>
+    public async Task AwaitCallsAsync(long limitMs, Action<string> report, CancellationToken cancellation)
+    {
+        if (!Directory.Exists(Path.Combine(instance.Settings.DataDir, "pg_wal"))) return;
+        try
+        {
+            for (long endMs = BootClock.NowMs + limitMs; BootClock.NowMs < endMs;)
+            {
+                string? name;
+                lock (gate) name = current ?? instance.ArchiveCalls.Find().FirstOrDefault();
+                if (name is null) return;
+                report($"waiting up to {limitMs / 1000} s for archive_command to finish {name}");
+                await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs), cancellation);
+            }
+        }
+        finally
+        {
+            report("");
+        }
+    }
+
     private WalBacklog BacklogOf(ArchiveOrder of) => new(instance.Settings, of.SystemIdentifier, of.SegmentBytes);
 
     private void Reload() => instance.Controller.Reload();

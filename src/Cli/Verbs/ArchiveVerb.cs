@@ -23,11 +23,13 @@ internal static class ArchiveVerb
             {
                 terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and feature level 8."
                     : !hasGaps ? "No gap is recorded."
-                    : "A recovery from an older backup may end at the gap. Start a member that has the files, or take a new base backup.\n"
-                        + "If the archive has an incomplete copy of a file, remove that copy. If its copies are complete, use --dismiss-gaps.");
+                    : "A recovery from an older backup may end at the gap. 'patroni-raft list' shows the errors of archive_command.\n"
+                        + "If the archive has an incomplete copy of a file, remove that copy. If only a stopped member has the files, start it.\n"
+                        + "If the files are lost, take a new base backup. If the archive has them complete, use --dismiss-gaps.");
                 return hasGaps ? 1 : 0;
             }
-            if (!parsed.GetValue(force) && !terminal.Confirm("The members will delete their copies of these files. Dismiss the gaps?"))
+            if (!parsed.GetValue(force)
+                && !terminal.Confirm("The members will delete their copies, and a recovery cannot pass a missing file. Dismiss the gaps?"))
                 throw new CliException("Aborting");
             ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/gaps", null, stop);
             terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());

@@ -67,7 +67,7 @@ public sealed class ArchiveCall : IDisposable
         (ChildProcess? started, string? error) = ChildProcess.Start(Spec(command, Path.Combine(backlog.Home, name + ".done")) with
         {
             LogFile = log,
-            Environment = library.Length > 0 ? await LibraryServer.EnvironmentAsync(settings, library, backlog, Staged, segmentBytes) : [],
+            Environment = library.Length > 0 ? await LibraryServer.EnvironmentAsync(settings, library, backlog, Staged, segmentBytes) : EnvironmentOf(command),
         });
         using ChildProcess? child = started;
         if (child is null) return error;
@@ -111,6 +111,13 @@ public sealed class ArchiveCall : IDisposable
         return SHA256.HashData(file);
     }
 
+    /// <summary>
+    /// An asynchronous pgBackRest would share its lock and spool with PostgreSQL's calls, and both would wait for a timeout.
+    /// It rejects <c>--spool-path</c> on the command line of a synchronous call.
+    /// </summary>
+    private static Dictionary<string, string> EnvironmentOf(string command) =>
+        command.Contains("--spool-path", StringComparison.Ordinal) ? [] : new() { ["PGBACKREST_ARCHIVE_ASYNC"] = "n" };
+
     private Task<string> ReadAsync(string setting) => ArchiveSettings.ReadAsync(settings, setting, CancellationToken.None);
 
     private ChildSpec Spec(string command, string result) => new()
@@ -118,6 +125,7 @@ public sealed class ArchiveCall : IDisposable
         File = "/bin/sh",
         Arguments = ["-c", Runner, "sh", settings.DataDir, command, result],
         WorkingDirectory = "/",
+        Environment = EnvironmentOf(command),
         Input = "\n"u8.ToArray(),
         Archives = new(settings.DataDir),
     };

@@ -91,7 +91,7 @@ public static class BacklogRules
     internal static MemberProblem? Gap(NodeObservation world) =>
         world.State.Leader == world.Self && ArchiveState.Of(world.State) is { } archive && archive.Gaps().Ranges is [var first, .. var more]
             ? new(ProblemCodes.ArchiveGap, $"WAL {first.Describe(archive.SegmentBytes)}{(more.IsEmpty ? "" : " and later files")} could not be "
-                + "archived, so a recovery from an older backup may end there; take a new base backup, or see 'patroni-raft archive'")
+                + "archived, so a recovery from an older backup may end there; run 'patroni-raft archive' for the remedies")
             : null;
 
     private static ArchiveState? Next(NodeView view)

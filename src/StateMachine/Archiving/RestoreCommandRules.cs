@@ -21,7 +21,7 @@ public static class RestoreCommandRules
     /// <summary>How long clients wait for calls that cannot deliver a commit.</summary>
     internal const long OutageMs = 5_000;
 
-    private const long SlowMs = 1_000, ProbeEveryMs = 300_000, RecentProbeMs = 2_000, ProbeWaitMs = 3_000, WithoutStreamMs = 60_000;
+    private const long SlowMs = 1_000, ProbeEveryMs = 300_000, RecentProbeMs = 2_000, ProbeWaitMs = 3_000, WithoutStreamMs = 60_000, FatalMs = 60_000;
     private const int ReloadingMajor = 14, MostDoublings = 7;
 
     /// <summary>Whether the command should be suspended now.</summary>
@@ -76,12 +76,13 @@ public static class RestoreCommandRules
     internal static ArchiveUse AtStart(NodeView view, NodeName? upstream)
     {
         if (!CanReload(view.Observed) || !view.Traits.RestoresFromArchive || view.Data is not PresentData data) return ArchiveUse.Always;
-        if (view.State.Leadership is not Led) return ArchivedWalRules.Need(view) == ArchiveNeed.None ? ArchiveUse.IfFast : ArchiveUse.Always;
+        if (view.State.Leadership is not Led)
+            return ArchivedWalRules.Need(view) != ArchiveNeed.None ? ArchiveUse.Always : IsFatal(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
         // A restored backup needs the archive to become consistent.
         bool isRewound = view.Memory.Actions.Last is { Kind: ActionKind.Rewind };
         if (upstream is null || !CanStream(view) || (data.NeverConsistent && !isRewound)) return ArchiveUse.Always;
         // Commits may wait for a former primary, and the new primary has all WAL that it needs.
-        return isRewound || !data.IsStandby || IsSlow(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
+        return isRewound || !data.IsStandby || IsSlow(view) || IsFatal(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
     }
 
     /// <summary>
@@ -109,11 +110,17 @@ public static class RestoreCommandRules
         world is { State: { FeatureLevel: >= FeatureLevels.ArchiveLevel, IsStandbyCluster: false } }
         && world.Server is StandbyServer { IsStreaming: true, Recovery.WithoutArchiveSinceMs: null } && MaySuspend(world);
 
-    /// <summary>The problem of a silent call that the member has to wait for, or null.</summary>
-    internal static MemberProblem? Problem(NodeView view) => !Hangs(view.Server) ? null : new(ProblemCodes.RestoreHangs,
-        $"restore_command has delivered nothing for more than {SilentMs / 1000} s; check the WAL archive"
+    /// <summary>The problem of a silent or fatal call that the member cannot do without, or null.</summary>
+    internal static MemberProblem? Problem(NodeView view) => !Hangs(view.Server) && !(view.Server is ServerStopped && IsFatal(view)) ? null : new(
+        ProblemCodes.RestoreHangs,
+        (Hangs(view.Server) ? $"restore_command has delivered nothing for more than {SilentMs / 1000} s" : "restore_command fails and stops PostgreSQL")
+        + "; check the WAL archive"
         + (view.State.Leadership is Led ? "" : ". To promote this member without the WAL that is only in the archive, run: "
             + $"patroni-raft failover --candidate {view.Self} --accept-data-loss"));
+
+    /// <summary>Whether a start that failed because of the command can now do without it, and so need not wait for its retry.</summary>
+    internal static bool RetriesAtOnce(NodeView view) =>
+        view.Memory.Actions is { RestoreFailedMs: { } failedMs, Last: { } last } && last.EndedMs == failedMs && AtStart(view, null) == ArchiveUse.Never;
 
     internal static bool Hangs(ServerView server) => server.Recovery.RestoreSilentMs >= SilentMs;
 
@@ -130,6 +137,8 @@ public static class RestoreCommandRules
     private static bool CanStream(NodeView view) =>
         view.State.Leader != view.Self && !view.Traits.NoStream && view.Server is not StandbyServer { MissingSegment.Length: > 0 }
         && !view.Observed.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.WalRemoved);
+
+    private static bool IsFatal(NodeView view) => view.NowMs - view.Memory.Actions.RestoreFailedMs < FatalMs;
 
     private static bool IsSlow(NodeView view) => view.Server.Recovery.RestoreBusyMs >= SlowMs
         || (view.Observed.Postgres.TimelineProbe is { } probe && (probe.EndedMs ?? view.NowMs) - probe.BeganMs >= SlowMs);

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
@@ -73,7 +74,7 @@ internal static class ElectionDecisions
             // Neither the end of its WAL nor how its promotion goes could be asked.
             case ServerRefusing refusing:
                 return DeclineOnce(view, vacancy, refusing.Reason);
-            case ServerStopped when RetryRules.TooSoonHere(view, ActionKind.StartStandby):
+            case ServerStopped when RetryRules.TooSoonHere(view, ActionKind.StartStandby) && !RestoreCommandRules.RetriesAtOnce(view):
                 return DeclineOnce(view, vacancy, $"PostgreSQL does not start: {RetryRules.AttemptsOf(view, ActionKind.StartStandby)!.Reason}");
             case ServerStopped when Yields(view, vacancy):
                 return Decision.Wait(NodeRule.ElectionYield, "waiting for the leader election before starting PostgreSQL as a standby");

@@ -11,6 +11,8 @@ public sealed record ActionMemory
     public ActionResult? Last { get; init; }
     /// <summary>When the last action ended that did more than write settings, or null.</summary>
     public long? ServerChangedMs { get; init; }
+    /// <summary>When PostgreSQL last exited because <c>restore_command</c> ended with a signal or a status above 125, or null.</summary>
+    public long? RestoreFailedMs { get; init; }
     /// <summary>What was tried in vain.</summary>
     public ActionAttempts Attempts { get; init; } = ActionAttempts.None;
     /// <summary>How the data came here in this life of the agent.</summary>
@@ -36,6 +38,7 @@ public sealed record ActionMemory
     internal ActionMemory After(ActionResult ended) => this with
     {
         Last = ended,
+        RestoreFailedMs = !ended.Succeeded && ended.Reason.Contains("could not restore file", StringComparison.Ordinal) ? ended.EndedMs : RestoreFailedMs,
         ServerChangedMs = ended.Kind == ActionKind.Follow ? ServerChangedMs : ended.EndedMs,
         Attempts = Attempts.Observe(ended),
         Origin = !ended.Succeeded ? Origin : ended.Kind switch

@@ -68,4 +68,24 @@ public sealed class ArchiveGapTests
         await archive.IsCompleteAsync();
         await GatedArchive.ReportsAsync(standby, "archive.gap", false);
     }, static (dynamic, _) => dynamic["postgresql"]!["use_slots"] = false);
+
+    [Fact]
+    public Task A_re_clone_waits_for_a_command_that_opens_its_file_late() => GatedArchive.RunAsync(TwoCopies, restores: false, async (cluster, archive) =>
+    {
+        TestNode old = await cluster.PrimaryAsync();
+        await archive.SettleAsync();
+        archive.Close($"held-{old.Name}");
+        string[] waiting = await GatedArchive.WriteAsync(old, 2);
+        await Wait.UntilAsync("the call", () => archive.LengthOf(waiting[0]) > 0);
+        await cluster.SwitchOverAsync();
+        await cluster.WholeAsync();
+
+        Task<Printed> reinit = cluster.CommandAsync("reinit", TestCluster.Scope, old.Name, "--force", "--wait");
+        await Wait.UntilAsync("the re-clone to wait", async () =>
+            (await old.GetAsync("/patroni")).Body.Contains("for archive_command to finish", StringComparison.Ordinal));
+        archive.Open($"held-{old.Name}");
+
+        Assert.Equal(0, (await reinit).ExitCode);
+        await archive.IsCompleteAsync();
+    });
 }

@@ -34,6 +34,34 @@ public sealed class SlowRestoreTests
             Assert.Equal(0L, await standby.SqlAsync("SELECT count(*) FROM rows"));
         });
 
+    /// <summary>ssh exits with 255 if the archive's host is down, and PostgreSQL then stops.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public Task A_fatal_restore_command_is_skipped_by_a_complete_standby_or_with_consent(bool isComplete) => GatedArchive.RunAsync(
+        ThreeCopies with { DataNodes = 2, Witness = true }, restores: true, async (cluster, archive) =>
+        {
+            TestNode standby = await cluster.ReplicaAsync(), old = await cluster.PrimaryAsync();
+            if (isComplete)
+            {
+                await cluster.StrictStandbyAsync();
+                await GatedArchive.WriteAsync(old, 1);
+                await cluster.CaughtUpAsync();
+                archive.Close("restore-fatal");
+                old.Crash();
+            }
+            else
+            {
+                await LoseAfterArchivingAsync(cluster, archive, "restore-fatal");
+                await cluster.LeaderlessAsync("restore_command fails");
+                await Wait.UntilAsync("the failover", async () => await standby.PassesAsync("/primary")
+                    || (await cluster.CommandAsync("failover", "--candidate", standby.Name, "--accept-data-loss", "--force")).ExitCode == 0);
+            }
+
+            Assert.Same(standby, await cluster.PrimaryAsync());
+            Assert.Equal(isComplete ? 100L : 0L, await standby.SqlAsync("SELECT count(*) FROM rows"));
+        });
+
     [Fact]
     public Task A_switchover_restarts_no_standby_while_restore_command_hangs() => GatedArchive.RunAsync(
         ClusterOptions.Calm, restores: true, async (cluster, archive) =>

@@ -20,6 +20,7 @@ internal sealed class GatedArchive(TestCluster cluster)
 
     private const string Get = """
         root=${0%/*}
+        test ! -e $root/restore-fatal || exit 255
         while test -e $root/restore-held; do sleep 0.1; done
         test -e $root/archive/$1 || exit 1
         test ! -e $root/restore-slow || sleep 7
