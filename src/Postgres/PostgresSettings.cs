@@ -52,6 +52,8 @@ public sealed record PostgresSettings
     public Credentials? Rewind { get; init; }
     /// <summary>The effective server parameters (local over dynamic), without those that only the agent may set.</summary>
     public ImmutableSortedDictionary<string, string> Parameters { get; init; } = ServerParameters.None;
+    /// <summary>The names in <c>postgresql.base_parameters</c>. Other users of the machine must not read their values.</summary>
+    public ImmutableArray<string> PrivateParameters { get; init; } = [];
     /// <summary><c>postgresql.pg_hba</c>; empty leaves pg_hba.conf alone.</summary>
     public ImmutableArray<string> PgHba { get; init; } = [];
     /// <summary><c>postgresql.pg_ident</c>; empty leaves pg_ident.conf alone.</summary>

@@ -46,6 +46,7 @@ public static class AgentSettings
                 // This default depends on the version of the data directory.
                 .Where(p => p is not { Name: EnforcedParameters.MaxLocks, Origin: SettingOrigin.Default })
                 .Select(p => KeyValuePair.Create(p.Name, p.Value))),
+            PrivateParameters = [.. local.Document.Section(EffectivePostgres.BaseParameters).Entries.Select(static entry => entry.Key)],
             PgHba = effective.PgHba ?? [],
             PgIdent = effective.PgIdent ?? [],
             AsPrimary = effective.AsPrimary,

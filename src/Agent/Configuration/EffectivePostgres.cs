@@ -34,6 +34,9 @@ public sealed record EffectiveParameter(string Name, string Value, SettingOrigin
 /// </summary>
 public sealed record EffectivePostgres
 {
+    /// <summary>The key of a node's file with parameters that the dynamic configuration overrides.</summary>
+    public const string BaseParameters = "base_parameters";
+
     /// <summary>All parameters, by name.</summary>
     public required ImmutableSortedDictionary<string, EffectiveParameter> Parameters { get; init; }
 
@@ -95,7 +98,7 @@ public sealed record EffectivePostgres
     public static EffectivePostgres Merge(string scope, LocalPostgres local, DynamicPostgres dynamic)
     {
         var merged = dynamic.Document.Without("parameters");
-        foreach (var entry in local.Document.Entries.Where(e => e.Key is not ("parameters" or "use_slots") && e.Value is not SettingNull))
+        foreach (var entry in local.Document.Entries.Where(e => e.Key is not ("parameters" or BaseParameters or "use_slots") && e.Value is not SettingNull))
         {
             merged = merged.With(entry.Key, entry.Value);
         }
@@ -128,6 +131,8 @@ public sealed record EffectivePostgres
     {
         var result = ImmutableSortedDictionary.CreateBuilder<string, EffectiveParameter>(StringComparer.OrdinalIgnoreCase);
         void Set(string name, string value, SettingOrigin origin) => result[name] = new(name.ToLowerInvariant(), value, origin);
+
+        foreach (var (name, value) in Texts(local.Document.Section(BaseParameters))) Set(name, value, SettingOrigin.Local);
 
         // One of the two names for the WAL that is kept: the one that was written, which the version's own is made of.
         var keep = dynamic.Parameters.ContainsKey("wal_keep_segments") ? "wal_keep_size" : "wal_keep_segments";

@@ -30,7 +30,7 @@ public static class LocalConfigurationSchema
             Ctl(),
             Raft(),
             Bootstrap(),
-            WithSecondPasswords(PostgresqlSchema.Section) with { Required = true },
+            WithBaseParameters(WithSecondPasswords(PostgresqlSchema.Section)) with { Required = true },
             Watchdog(),
             Tags(),
             OnEvent(),
@@ -244,4 +244,13 @@ public static class LocalConfigurationSchema
         Ranged("sync_priority", SettingType.Integer, "A node with a higher priority is preferred as synchronous standby. 0 or less means nosync.", int.MinValue, int.MaxValue, "1", Local),
         Of("nostream", SettingType.Boolean, "Take WAL from the archive only (restore_command), and never stream.", "false", Local),
     ]);
+
+    private static SettingSchema WithBaseParameters(SettingSchema section) => section with
+    {
+        Children =
+        [
+            .. section.Children,
+            UserMap(EffectivePostgres.BaseParameters, "PostgreSQL parameters that apply unless the dynamic configuration sets them. Local only."),
+        ],
+    };
 }

@@ -50,6 +50,8 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(OperationRequest))]
 [JsonSerializable(typeof(OperationPlanResponse))]
 [JsonSerializable(typeof(OperationsResponse))]
+[JsonSerializable(typeof(OverridesResponse))]
+[JsonSerializable(typeof(Postgres.Inventory.InstanceInventory))]
 [JsonSerializable(typeof(TokenRequest))]
 [JsonSerializable(typeof(GroupKeyResponse))]
 [JsonSerializable(typeof(EnrollmentRequest))]

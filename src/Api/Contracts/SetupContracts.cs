@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Configuration;
@@ -62,3 +63,6 @@ public sealed record NodeAddresses(
     bool Witness,
     bool Voter,
     [Doc("host:port of PostgreSQL; absent unless it is running.")] string? PostgresAddress = null);
+
+/// <summary><c>GET /config/overrides</c>.</summary>
+public sealed record OverridesResponse(IReadOnlyList<LocalOverride> Overrides);

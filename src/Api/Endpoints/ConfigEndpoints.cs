@@ -1,5 +1,8 @@
 using System.Globalization;
 using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
@@ -33,6 +36,9 @@ internal static class ConfigEndpoints
         Change(context, api, static (json, version) => new PatchConfig(json, version), isRehearsal: true);
 
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, ConfigHistoryDocument.Build(api.View.State));
+
+    public static Task Overrides(HttpContext context, ApiContext api) =>
+        Reply.Json(context, new OverridesResponse(api.Node is ILocalNode { Configuration.Postgresql: { } local } ? [.. LocalOverride.Of(local)] : []));
 
     public static Task Schema(HttpContext context, ApiContext api) => Reply.Json(context, 200, SchemaBytes);
 

@@ -59,6 +59,7 @@ internal static class InspectionEndpoints
     {
         List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration)];
         if (node.Postgres is not { } settings) return (null, [.. findings]);
+        findings.AddRange(NodeChecklist.OfUnits(await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation)));
         (ServerInventory? server, string? problem) = await ServerInventory.ReadAsync(settings, cancellation);
         if (server is null) return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {problem}")]);
         string programs = Path.GetDirectoryName(settings.Binary("postgres")) ?? "";

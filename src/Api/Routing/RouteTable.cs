@@ -123,6 +123,9 @@ internal static class RouteTable
             .About("Configuration history with the author of each change, oldest first.",
                 "Returns the last 50 versions without passwords. Needs the same credentials as a change.")
             .Returns<ConfigHistoryResponse>("Up to 50 versions. The last entry is the current version."),
+        Route("GET", "/config/overrides", Operator, ConfigEndpoints.Overrides)
+            .About("The keys of the dynamic configuration that have no effect on this node.", "Needs the same credentials as a change.")
+            .Returns<OverridesResponse>("Each key with the cause, and without its value."),
         Route("GET", "/config/schema", Open, ConfigEndpoints.Schema)
             .About("Schema of the dynamic configuration.")
             .Returns<SettingMap>("Every setting with its type, default and description."),
@@ -267,6 +270,9 @@ internal static class RouteTable
         Route("GET", "/raft/secrets", Administrator, SecretEndpoints.Get)
             .About("Fingerprints of the passwords that this node has loaded. Used by patroni-raft secrets.")
             .Returns<SecretsResponse>("The fingerprints, and the password that each role has in this node's PostgreSQL."),
+        Route("GET", "/raft/inventory", RaftGroup, InventoryEndpoints.Get)
+            .About("The effective settings and pg_hba rules of this node's PostgreSQL.", "A short digest replaces each value that can be a secret.")
+            .Returns<Postgres.Inventory.InstanceInventory>("The inventory.").Returns(503, "PostgreSQL cannot be queried."),
         Route("POST", "/raft/inspection", RaftGroup, InspectionEndpoints.Post)
             .About("Run the checks of patroni-raft doctor on this node. Changes nothing.")
             .Takes<InspectionRequest>()

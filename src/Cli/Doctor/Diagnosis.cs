@@ -27,7 +27,10 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                         : null)),
             ];
             DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(state.Config ?? SettingMap.Empty));
-            return new([.. ClusterChecklist.Run(view, members, settings), .. await InspectAsync(client, members, cancellation)], members);
+            Task<Finding[]> differences = FailoverSettings.CompareAsync(client.Api, view.Leader,
+                view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
+            List<Finding> inspected = await InspectAsync(client, members, cancellation);
+            return new([.. ClusterChecklist.Run(view, members, settings), .. inspected, .. await differences], members);
         }
         catch (CliException error)
         {

@@ -1,10 +1,11 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Generation;
@@ -24,11 +25,11 @@ public static class ConfigurationTemplate
 
     private const string DefaultScope = "main";
 
-    // Where PostgreSQL finds its files, and what recovery needs: of this node, never of the cluster.
-    private static readonly string[] LocalParameters =
-        ["archive_command", "restore_command", "archive_cleanup_command", "recovery_end_command", "ssl_passphrase_command", "hba_file", "ident_file",
-            "unix_socket_directories", "external_pid_file",
-         "ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "log_directory", "stats_temp_directory"];
+    // Where PostgreSQL finds its files: of this node, never of the cluster.
+    private static readonly string[] LocalParameters = ["hba_file", "ident_file", "unix_socket_directories", "external_pid_file", "stats_temp_directory"];
+
+    // Paths that can differ between machines.
+    private static readonly string[] BasePaths = ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "log_directory"];
 
     // Said elsewhere in the file, or by the agent.
     private static readonly string[] NotParameters =
@@ -72,11 +73,14 @@ public static class ConfigurationTemplate
         if (target.Database != "postgres") postgres = postgres.With("database", Text(target.Database));
         var local = Parameters(instance, configDirectory, LocalParameters.Contains);
         if (!local.Entries.IsEmpty) postgres = postgres.With("parameters", local);
+        // GET /config needs no credentials, and no pattern finds every password in a command.
+        bool IsBase(string name) => BasePaths.Contains(name) || name.EndsWith("_command", StringComparison.Ordinal) || instance.CustomTexts.Contains(name);
+        if (Parameters(instance, configDirectory, IsBase) is { Entries.IsEmpty: false } kept) postgres = postgres.With(EffectivePostgres.BaseParameters, kept);
         if (!instance.PgHba.IsEmpty) postgres = postgres.With("pg_hba", List(instance.PgHba));
         if (!instance.PgIdent.IsEmpty) postgres = postgres.With("pg_ident", List(instance.PgIdent));
 
         bool rewind = instance.Always.GetValueOrDefault("wal_log_hints") == "on" || instance.Always.GetValueOrDefault("data_checksums") == "on";
-        var shared = Parameters(instance, configDirectory, name => !LocalParameters.Contains(name));
+        var shared = Parameters(instance, configDirectory, name => !LocalParameters.Contains(name) && !IsBase(name));
         // minimal keeps no WAL for standbys.
         if (instance.Always["wal_level"] == "minimal") shared = shared.With("wal_level", Text("replica"));
         var dcs = Timings().With("postgresql", Map(("use_pg_rewind", Flag(rewind)), ("parameters", shared)));

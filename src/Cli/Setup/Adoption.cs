@@ -3,9 +3,9 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
 using Patroni.Raft.Guard.Protocol;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
-using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
 
@@ -20,6 +20,8 @@ internal sealed partial class Adoption
     private Adoption(ClientTarget target, RunningInstance instance) => (this.target, this.instance) = (target, instance);
 
     public PostgresPlan Plan => new(int.Parse(instance.Always["port"]), instance.BinDirectory ?? "", instance.Always["data_directory"], null);
+
+    public OldUnits Units(AgentUser user) => new(user, instance.Always["data_directory"], Path.GetDirectoryName(instance.Always["config_file"])!);
 
     /// <summary>Connects as the agent's user, because a default installation admits the superuser only by peer authentication.</summary>
     /// <exception cref="CliException">The server cannot be reached or adopted.</exception>
@@ -37,8 +39,7 @@ internal sealed partial class Adoption
             : $"{PostmasterPidFile.Read(data)?.Port}" != instance.Always["port"] ? $"its data directory {data} is not on this machine, or is not readable"
             : ExistingServer.IsManaged(data)
                 ? $"Patroni or an agent manages it. See docs/migration.md. If that is over, delete patroni.dynamic.json in {data}"
-            : Path.GetDirectoryName(rules) != data && instance.PgHba.FirstOrDefault(IncludedFile().IsMatch) is { } including
-                ? $"the line '{including}' of {rules} names a file that the other nodes would lack. Put the file's content into the rules"
+            : (Including(rules, instance.PgHba, data) ?? Including(instance.Always["ident_file"], instance.PgIdent, data)) is { } including ? including
             : File.Exists(lease)
                 ? $"an earlier agent has left a lease for {data}, and a new agent would kill the server when it finds the lease expired. "
                     + $"If that agent and its guard are gone, delete {Path.GetDirectoryName(lease)}"
@@ -50,6 +51,26 @@ internal sealed partial class Adoption
                 ? $"the agent cannot add its rules to the hba_file {rules}. Use --generate-config, as in docs/manual-setup.md"
             : null;
         return refusal is null ? new(target, instance) : throw new CliException($"The server cannot be adopted: {refusal}.");
+    }
+
+    /// <summary>Takes the inventory, and prints what cannot be carried over. Changes nothing.</summary>
+    /// <exception cref="CliException">The server cannot be adopted.</exception>
+    public async Task<AdoptionReport> ReviewAsync(Machine machine, NodeConfiguration node, CancellationToken cancellation)
+    {
+        await Units(machine.User).CheckAsync(cancellation);
+        (InstanceInventory? before, string? problem) =
+            await machine.User.RunAsync(() => InventoryReader.ReadAsync(target, AdoptionReport.DatabasesLimit, cancellation));
+        if (before is null) throw new CliException($"The inventory of the server cannot be read: {problem}. Correct the cause, and repeat the command.");
+        DynamicConfiguration dynamic = DynamicConfiguration.ReadAccepted(SettingJson.Write(node.Document.Section("bootstrap.dcs")));
+        var report = new AdoptionReport(before, AgentSettings.ForPostgres(node, dynamic));
+        List<string> notes =
+        [
+            .. report.Forecast(),
+            .. instance.PendingRestart.Select(static name => $"A new value of {name} waits for a restart. To keep the change, repeat it with edit-config."),
+        ];
+        if (HasSecretRule) notes.Add("pg_hba.conf contains a secret, so its rules stay in postgresql.pg_hba of each node's file. Change them there.");
+        foreach (string note in notes) machine.Terminal.Output.WriteLine($"Note: {note}");
+        return report;
     }
 
     /// <summary>The secrets, with role names that leave every existing password as it is.</summary>
@@ -73,10 +94,13 @@ internal sealed partial class Adoption
             $"host replication {Role("replication")} all scram-sha-256", $"host all {Role("rewind")} all scram-sha-256",
             .. instance.PgHba.Where(rule => !FirstRules(Role("superuser")).Contains(rule)),
         ];
-        SettingMap shared = Map(("use_pg_rewind", Flag(true)), ("pg_hba", List(rules)));
+        SettingMap shared = Map(("use_pg_rewind", Flag(true)));
         if (!instance.PgIdent.IsEmpty) shared = shared.With("pg_ident", List(instance.PgIdent));
         local = local.Without("pg_hba").Without("pg_ident").Without("authentication").Without("connect_address")
             .With("listen", Text($"{Listen(plan)}:{plan.Postgres!.Port}"));
+        // GET /config needs no credentials. A joining node gets the local settings through an encrypted channel.
+        if (HasSecretRule) local = local.With("pg_hba", List(rules));
+        else shared = shared.With("pg_hba", List(rules));
         if (target.Address.Host.StartsWith('/')) local = local.With("use_unix_socket", Flag(true));
         return Map(("bootstrap", Map(("dcs", dynamic.Merge(Map(("postgresql", shared)))))), ("postgresql", local));
     }
@@ -94,6 +118,15 @@ internal sealed partial class Adoption
         ? []
         : [$"local all {superuser} scram-sha-256", $"host all {superuser} samehost scram-sha-256"];
 
+    private bool HasSecretRule => SecretOption().IsMatch(string.Join('\n', instance.PgHba).Replace("\\\n", "", StringComparison.Ordinal));
+
+    /// <summary>A clone gets an included file only if its path is relative to the data directory. The line itself can contain a secret.</summary>
+    private static string? Including(string file, IEnumerable<string> lines, string data) =>
+        lines.SelectMany(static line => IncludedFile().Matches(line.Split('#')[0])).Select(static match => match.Groups[1].Value)
+            .FirstOrDefault(path => Path.GetDirectoryName(file) != data || path is ['/', ..] or ['.', '.', ..]) is { } included
+            ? $"{file} includes {included}, which the other nodes would lack. Put the content into {file}"
+            : null;
+
     private string Listening => instance.Always["listen_addresses"].Replace(" ", "", StringComparison.Ordinal);
 
     private string Listen(NodePlan plan)
@@ -104,6 +137,9 @@ internal sealed partial class Adoption
         return string.Join(',', (covers ? hosts : [.. hosts, plan.Address]).Select(static host => host.Contains(':') ? $"[{host}]" : host));
     }
 
-    [GeneratedRegex(@"^(include|include_dir)\s|^[^#]*[\s,]@\S")]
+    [GeneratedRegex("""(?:^include(?:_dir|_if_exists)?\s+"?|^[^=]*?[\s,]@)([^\s,"]+)""")]
     private static partial Regex IncludedFile();
+
+    [GeneratedRegex(@"ldapbindpasswd|radiussecret|://\S*@|#.*(?:passw|secret)", RegexOptions.IgnoreCase)]
+    private static partial Regex SecretOption();
 }

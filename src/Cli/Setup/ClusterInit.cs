@@ -17,6 +17,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
 {
     private readonly Terminal terminal = machine.Terminal;
     private readonly string file = machine.FileOf(request.Scope);
+    private AdoptionReport? report;
 
     private AgentService Service => field ??= new(file, machine.User, terminal);
 
@@ -49,6 +50,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         StatusResponse status = await Service.WaitUntilReadyAsync(node, mustStream: false, cancellation);
         terminal.Output.WriteLine($"{node.Name} is running as {(node.IsWitness ? "a witness" : status.Role)} of the cluster {node.Scope}. "
             + $"The console is at {node.RestApi.Url}/ui/.");
+        foreach (string line in report is null ? [] : await machine.User.RunAsync(() => report.CompareAsync(cancellation)))
+            terminal.Error.WriteLine($"Warning: After the adoption, {line}.");
         if (needsRestart || status.PendingRestart == true)
         {
             terminal.Output.WriteLine((needsRestart ? "PostgreSQL must restart before other nodes join." : "Some settings take effect at the next restart.")
@@ -91,10 +94,12 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         if (saved is null && !HostChecks.IsFirstStart(node))
             throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Restore that node's configuration file, move the directory away, or use --raft-dir.");
 
+        if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
         draft.Save(SettingJson.Write(secrets));
         await machine.PrepareAsync(node, inTheWay, cancellation);
         await machine.CreateRaftLogAsync(node, formsGroup: true);
         if (adoption is not null) await machine.User.DoAsync(() => adoption.CreateRolesAsync(node, cancellation));
+        if (adoption is not null) await adoption.Units(machine.User).RetireAsync(terminal, cancellation);
         if (adoption is not null && await machine.FindExistingAsync(plan.Postgres!.Port, cancellation) is { } adopted) await adopted.DisableAsync(cancellation);
         draft.Commit(text);
         terminal.Output.WriteLine(adoption is null

@@ -54,6 +54,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         StatusResponse status = await service.WaitUntilReadyAsync(node, mustStream: !node.Tags.NoStream, cancellation);
         terminal.Output.WriteLine($"{node.Name} is running as {(node.IsWitness ? "witness" : status.Role)} of the cluster {node.Scope}.");
         using SignedClient client = SignedClient.Of(node);
+        await FailoverSettings.ReportAsync(client, node.Name.Value, terminal, cancellation);
         foreach (string warning in (await client.Cluster.ReadAsync(cancellation)).Warnings) terminal.Error.WriteLine("Warning: " + warning);
     }
 

@@ -72,7 +72,7 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
 
     private string StartFile => $"/etc/postgresql/{Debian![0]}/{Debian[1]}/start.conf";
 
-    private static async Task MustAsync(string program, string[] arguments, CancellationToken cancellation, int alsoGood = 0)
+    public static async Task MustAsync(string program, string[] arguments, CancellationToken cancellation, int alsoGood = 0)
     {
         ToolResult result = await HostProgram.RunAsync(program, arguments, StopLimit, cancellation);
         if (!result.IsSuccess && result.Exit?.Code != alsoGood) throw new CliException($"'{program} {string.Join(' ', arguments)}' failed: {result.Describe()}");

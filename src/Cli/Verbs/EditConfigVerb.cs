@@ -73,7 +73,8 @@ internal static class EditConfigVerb
                 terminal.Output.WriteLine("Configuration changed");
                 var notices = DynamicConfiguration.ReadAccepted(SettingJson.Write(after)).Notices;
                 // The node also knows what the change does not do as the cluster is now.
-                foreach (var notice in notices.Concat(told.Except(notices.Select(SettingNotices.ForHeader))))
+                var overridden = await IneffectiveChanges.FindAsync(cluster.Api, view, before, after, stop);
+                foreach (var notice in notices.Concat(told.Except(notices.Select(SettingNotices.ForHeader))).Concat(overridden))
                 {
                     terminal.Output.WriteLine($"Note: {notice}");
                 }

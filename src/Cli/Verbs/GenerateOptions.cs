@@ -6,7 +6,7 @@ using Patroni.Raft.Cli.Generation;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -72,6 +72,7 @@ internal sealed class GenerateOptions
         }
 
         List<string> notes = [.. instance.Notes];
+        notes.AddRange(instance.PendingRestart.Select(static name => $"A new value of {name} waits for a restart. The file has the running value."));
         if (target.User.Password is null)
         {
             notes.Add(

@@ -197,7 +197,9 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             if (own?.Corrected is { } corrected)
                 Note(files.Corrected, DurableFile.WriteIfChanged(files.Corrected, CorrectedHeader(files.Own) + corrected, files.ModeOf(files.Corrected, mode)));
             string before = DurableFile.ReadOrNull(ConfigurationFile) ?? "";
-            string after = Render(role, majorVersion);
+            (string after, string? hidden) = PrivateConf.Split(settings, Render(role, majorVersion));
+            string privateFile = Path.Combine(settings.EffectiveConfigDir, PrivateConf.FileName);
+            if (hidden is not null) Note(privateFile, DurableFile.WriteIfChanged(privateFile, hidden, mode));
             new SynchronousNames(settings).MakeMissing();
             new ArchiveOverrides(settings).MakeMissing();
             if (conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).MakeMissing();
@@ -205,6 +207,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
             if (!conf.GuardsFeeds(majorVersion)) new AwaitedStandbys(settings).Remove();
             // Only now that nothing includes it any more.
             if (own?.Corrected is null && File.Exists(files.Corrected)) File.Delete(files.Corrected);
+            if (hidden is null && File.Exists(privateFile)) File.Delete(privateFile);
             bool keepsAccess = role is ConfiguredRole.Primary { KeepsAccess: true } && DurableFile.ReadOrNull(HbaFile) is { } rules
                 && !rules.StartsWith(Header, StringComparison.Ordinal) && HbaLockout.AsksForOtherSecret(settings, rules);
             if (!keepsAccess && HbaProblem is null && !settings.PgHba.IsEmpty && !settings.Parameters.ContainsKey("hba_file"))

@@ -22,6 +22,7 @@ internal sealed record UserFileVerdict(string Text, string? Corrected, Immutable
 /// </summary>
 internal static partial class UserFileTrial
 {
+    internal const string PrivateMark = "# Copied from a private file:\n";
     private const int DeepestInclude = 10;
     private const int Rounds = 50;
     private const int Remembered = 16;
@@ -58,6 +59,21 @@ internal static partial class UserFileTrial
 
     /// <summary>The file and all that it includes; empty when it cannot be read.</summary>
     internal static string Read(string path) => Read(path, 0) is { } lines ? Join(lines) : "";
+
+    /// <summary>The text that one line of a file includes from the file's own directory. Null for any other line.</summary>
+    internal static string? IncludedBy(string path, string line)
+    {
+        if (Include().Match(line) is not { Success: true } include) return null;
+        string target = Unquote(include.Groups[2].Value);
+        if (Path.IsPathRooted(target) && !target.StartsWith(Path.GetDirectoryName(path) + "/", StringComparison.Ordinal)) return null;
+        return Read(path, 0, [line]) is { Count: > 0 } lines ? (IsPrivate(lines) ? PrivateMark : "") + Join(lines) : null;
+    }
+
+    /// <summary>Whether other users cannot read the file, or a file that it includes.</summary>
+    internal static bool HasPrivateLines(string path) => IsPrivate(Read(path, 0) ?? []);
+
+    private static bool IsPrivate(List<Line> lines) =>
+        lines.DistinctBy(static line => line.File).Any(static line => !File.GetUnixFileMode(line.File).HasFlag(UnixFileMode.OtherRead));
 
     /// <summary>What a file and all that it includes set a parameter to; null when they do not.</summary>
     internal static string? ValueOf(string path, string name) =>
@@ -171,12 +187,12 @@ internal static partial class UserFileTrial
     }
 
     /// <summary>Lines in the order in which the server reads them; null when the file is not there.</summary>
-    private static List<Line>? Read(string path, int depth)
+    private static List<Line>? Read(string path, int depth, string[]? only = null)
     {
         if (!File.Exists(path)) return null;
         List<Line> lines = [];
         int number = 0;
-        foreach (string text in File.ReadLines(path))
+        foreach (string text in only ?? File.ReadLines(path))
         {
             number++;
             if (Include().Match(text) is not { Success: true } include)

@@ -41,6 +41,7 @@ internal sealed partial class UserFiles(PostgresSettings settings)
     /// <param name="inData">The permissions of files in the data directory.</param>
     internal UnixFileMode ModeOf(string file, UnixFileMode inData) =>
         !IsOutside || (file == Configuration && settings.Replication.Options.ContainsKey("sslpassword")) ? inData
+        : file == Corrected && UserFileTrial.HasPrivateLines(Own) ? inData
         : File.Exists(file) ? File.GetUnixFileMode(file)
         : file == Hba || file == Ident ? inData
         : File.Exists(Own) ? File.GetUnixFileMode(Own) & Readable
@@ -60,15 +61,15 @@ internal sealed partial class UserFiles(PostgresSettings settings)
         if (!IsOutside || settings.CustomConf is not null) return;
         // A base backup does not contain a config_dir outside of the data directory: replicas start from these copies.
         foreach (string file in new[] { Base, Hba, Ident })
-            if (DurableFile.ReadOrNull(file) is { } content) DurableFile.WriteIfChanged(BackupOf(file), content, mode);
-        // Debian's file includes conf.d. If that is empty, a replica that keeps its files in the data directory misses nothing.
+            if (DurableFile.ReadOrNull(file) is { } content) DurableFile.WriteIfChanged(BackupOf(file), file == Base ? Portable(content) : content, mode);
+        // Debian's file includes conf.d, which must also exist on a replica that keeps its files in the data directory.
         foreach (Match include in IncludedDirectory().Matches(DurableFile.ReadOrNull(Base) ?? ""))
-        {
-            string name = include.Groups[1].Value, included = Path.Combine(directory, name);
-            if (Directory.Exists(included) && !Directory.EnumerateFiles(included, "*.conf").Any())
-                Directory.CreateDirectory(Path.Combine(settings.DataDir, name), File.GetUnixFileMode(settings.DataDir));
-        }
+            Directory.CreateDirectory(Path.Combine(settings.DataDir, include.Groups[1].Value), File.GetUnixFileMode(settings.DataDir));
     }
+
+    /// <summary>The base file with the content of the files that it includes from the configuration directory, which a clone lacks.</summary>
+    private string Portable(string content) => string.Join('\n', content.Split('\n').Select(line =>
+        UserFileTrial.IncludedBy(Base, line) is not { } included ? line : included + (IncludedDirectory().IsMatch(line) ? line : "")));
 
     /// <summary>Makes a file that is missing from its copy in the data directory, or from what initdb left there; whether there was one.</summary>
     internal bool Restore(string file, UnixFileMode mode)
@@ -82,7 +83,8 @@ internal sealed partial class UserFiles(PostgresSettings settings)
         // Debian's file names the data directory of the node that it comes from. Here, that path can hold other data.
         if (file == Base && !content.Contains(PostgresqlConf.Quote(settings.DataDir), StringComparison.Ordinal))
             content = OtherNodesFile().Replace(content, "#$0");
-        DurableFile.Write(file, content, ModeOf(file, mode));
+        // The copy can contain lines of private included files.
+        DurableFile.Write(file, content, content.Contains(UserFileTrial.PrivateMark, StringComparison.Ordinal) ? mode : ModeOf(file, mode));
         return true;
     }
 

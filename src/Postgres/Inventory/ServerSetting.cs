@@ -1,4 +1,3 @@
-using System.Text.RegularExpressions;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
 
@@ -9,7 +8,7 @@ namespace Patroni.Raft.Postgres.Inventory;
 /// <param name="Type">pg_settings.vartype.</param>
 /// <param name="Unit">pg_settings.unit.</param>
 /// <param name="IsSet">False for a built-in or computed default.</param>
-public sealed partial record ServerSetting(string Value, string Type, string Unit, bool IsSet)
+public sealed record ServerSetting(string Value, string Type, string Unit, bool IsSet)
 {
     // SHOW prints "(disabled)" for archive_command, and the state of this session's socket for tcp_*.
     private const string SettingsSql = """
@@ -51,11 +50,8 @@ public sealed partial record ServerSetting(string Value, string Type, string Uni
         const string FilesSql = "SELECT lower(name), setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno";
         Dictionary<string, string> written = new(StringComparer.OrdinalIgnoreCase);
         foreach (string[] row in await InventoryReader.RowsAsync(connection, FilesSql, cancellation)) written[row[0]] = row[1];
-        foreach (Match option in CommandLineOption().Matches(await InventoryReader.FileAsync(connection, "'postmaster.opts'", cancellation)))
-            written[option.Groups[1].Value.Replace('-', '_').ToLowerInvariant()] = option.Groups[2].Value;
+        string options = await InventoryReader.FileAsync(connection, "'postmaster.opts'", cancellation);
+        foreach ((string name, string value) in ParameterOverrides.OnCommandLine(options)) written[name] = value;
         return written;
     }
-
-    [GeneratedRegex(""" "(?:--|-c" "|-c)([\w.-]+)=(.*?)"(?= "-|$)""")]
-    private static partial Regex CommandLineOption();
 }

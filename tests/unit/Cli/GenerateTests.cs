@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Generation;
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
@@ -72,7 +72,7 @@ public sealed class GenerateTests
             ["scope"] = "15-main", ["postgresql.listen"] = "10.0.0.1,127.0.0.1:5433", ["postgresql.connect_address"] = "10.0.0.1:5433",
             ["postgresql.data_dir"] = "/var/lib/postgresql/15/main", ["postgresql.config_dir"] = "/etc/postgresql/15/main",
             ["postgresql.authentication.superuser.password"] = "a b", ["postgresql.authentication.superuser.sslmode"] = "require",
-            ["postgresql.authentication.replication.username"] = "standby", ["postgresql.parameters.archive_command"] = "cp %p /archive/%f",
+            ["postgresql.authentication.replication.username"] = "standby", ["postgresql.base_parameters.archive_command"] = "cp %p /archive/%f",
             ["postgresql.parameters.ident_file"] = "/elsewhere/ident.conf", ["postgresql.parameters.hba_file"] = null,
             ["bootstrap.dcs.postgresql.use_pg_rewind"] = "true", ["bootstrap.dcs.postgresql.parameters.max_connections"] = "60",
             ["bootstrap.dcs.postgresql.parameters.wal_level"] = "replica", ["bootstrap.dcs.postgresql.parameters.port"] = null,

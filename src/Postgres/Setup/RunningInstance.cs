@@ -2,9 +2,11 @@ using System.Collections.Immutable;
 using System.Net.Sockets;
 using Npgsql;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
 
-namespace Patroni.Raft.Postgres.Status;
+namespace Patroni.Raft.Postgres.Setup;
 
 /// <summary>A running PostgreSQL as its own configuration describes it, for a node's first configuration file.</summary>
 public sealed record RunningInstance
@@ -13,7 +15,7 @@ public sealed record RunningInstance
     public required int Version { get; init; }
     /// <summary>Whether it is a standby.</summary>
     public required bool InRecovery { get; init; }
-    /// <summary>Values that somebody set (not defaults, not internal ones), by name, as <c>current_setting</c> shows them.</summary>
+    /// <summary>The server-wide values that are not defaults, by name.</summary>
     public required ImmutableSortedDictionary<string, string> Settings { get; init; }
     /// <summary>Every value that was asked for by name, set or not.</summary>
     public required ImmutableSortedDictionary<string, string> Always { get; init; }
@@ -27,12 +29,10 @@ public sealed record RunningInstance
     public required string? BinDirectory { get; init; }
     /// <summary>What could not be read, in sentences.</summary>
     public required ImmutableArray<string> Notes { get; init; }
-
-    // Set by somebody: not built in, not by this very session, not fixed at compile time or by initdb.
-    private const string SettingsSql = """
-        SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings
-        WHERE context <> 'internal' AND source IN ('configuration file', 'command line', 'environment variable', 'global') ORDER BY name
-        """;
+    /// <summary>The text parameters of applications and extensions, which can be passwords or keys.</summary>
+    public ImmutableArray<string> CustomTexts { get; init; } = [];
+    /// <summary>The parameters whose new value in a file waits for a restart.</summary>
+    public ImmutableArray<string> PendingRestart { get; init; } = [];
 
     private static readonly string[] AlwaysAsked =
         ["cluster_name", "listen_addresses", "port", "data_directory", "config_file", "hba_file", "ident_file", "wal_log_hints", "data_checksums",
@@ -47,14 +47,19 @@ public sealed record RunningInstance
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
             if (await ColumnAsync(connection, "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", cancellation) is [])
                 return (null, $"{target.User.Username} is not a superuser; connect as a superuser, so that all settings can be read");
-            var settings = await PairsAsync(connection, SettingsSql, cancellation);
+            var all = await ServerSetting.ReadAllAsync(connection, cancellation);
+            var settings = ServerParameters.Of(from entry in all where entry.Value.IsSet select KeyValuePair.Create(entry.Key, entry.Value.Value));
             var always = await PairsAsync(connection,
                 $"SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE name IN "
                     + $"({string.Join(", ", AlwaysAsked.Select(static name => $"'{name}'"))})", cancellation);
             var roles = await ColumnAsync(connection,
                 "SELECT rolname FROM pg_catalog.pg_roles WHERE rolreplication AND rolcanlogin AND NOT rolsuper ORDER BY rolname", cancellation);
             string recovery = (await ColumnAsync(connection, "SELECT pg_catalog.pg_is_in_recovery()::text", cancellation))[0];
-            return (Describe(connection, settings, always, roles, recovery == "true"), "");
+            return (Describe(connection, settings, always, roles, recovery == "true") with
+            {
+                CustomTexts = [.. settings.Keys.Where(name => name.Contains('.') && all[name].Type == "string")],
+                PendingRestart = await ColumnAsync(connection, "SELECT name FROM pg_catalog.pg_settings WHERE pending_restart", cancellation),
+            }, "");
         }
         catch (Exception e) when (e is NpgsqlException or SocketException or IOException or TimeoutException)
         {
