@@ -159,6 +159,7 @@ public sealed partial class GuardKeeper
             }
         }
         if (disposing.IsSet) return null;
+        LogSilent(child.Pid);
         child.KillGroup();
         Complain($"the guard did not respond within {StartLimit.TotalSeconds:F0} s");
         return null;
