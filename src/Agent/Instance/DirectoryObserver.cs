@@ -29,7 +29,8 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     private (long ActionNumber, long Exits) inspectedAt = (-1, -1);
     private long inspectedAtMs;
     private long exits;
-    private DateTime attachedAt, controlWrittenAt;
+    private DateTime attachedAt;
+    private int inspectedFiles;
     private (Postmaster Postmaster, PresentData Data, ControlData? Control)? inUse;
     private (TimelineId Timeline, ImmutableArray<TimelineFork> Forks, ImmutableArray<SwitchNote> Notes) history = (default, [], []);
 
@@ -222,10 +223,10 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     private async Task InspectAsync(long actionNumber, CancellationToken cancellation)
     {
         // Operators repair, restore and mount directories while nothing runs in them, and nothing tells the agent.
-        DateTime written = File.GetLastWriteTimeUtc(Path.Combine(instance.Settings.DataDir, "global", "pg_control"));
-        bool again = Data is UnusableData ? BootClock.NowMs - inspectedAtMs >= UnusableIntervalMs : written != controlWrittenAt && !IsActionRunning();
+        int files = StampOfFiles();
+        bool again = Data is UnusableData ? BootClock.NowMs - inspectedAtMs >= UnusableIntervalMs : files != inspectedFiles && !IsActionRunning();
         if (Data is not null && inspectedAt == (actionNumber, exits) && !again) return;
-        (inspectedAtMs, controlWrittenAt) = (BootClock.NowMs, written);
+        (inspectedAtMs, inspectedFiles) = (BootClock.NowMs, files);
         (long, long) at = (actionNumber, exits);
         try
         {
@@ -237,6 +238,21 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
             Data = new UnusableData($"the data directory cannot be read: {ErrorText.Of(error)}");
         }
         inspectedAt = at;
+    }
+
+    /// <summary>Changes when the control file or a WAL segment changes. A copy can write them in any order, and can set their times back.</summary>
+    private int StampOfFiles()
+    {
+        int control = File.GetLastWriteTimeUtc(Path.Combine(instance.Settings.DataDir, "global", "pg_control")).GetHashCode();
+        try
+        {
+            return new DirectoryInfo(Path.Combine(instance.Settings.DataDir, "pg_wal")).EnumerateFiles().Where(static file => file.Name.Length == 24)
+                .Aggregate(control, static (stamp, file) => stamp ^ HashCode.Combine(file.Name, file.LastWriteTimeUtc, file.Length));
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return control;
+        }
     }
 
     private async Task<DataView> ReadDataAsync(CancellationToken cancellation)

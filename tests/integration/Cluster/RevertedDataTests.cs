@@ -65,6 +65,9 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         await WriteAndReportAsync(cluster, writer);
         await StopInPauseAsync(cluster, old);
 
+        // The agent looks at the directory in the middle of the copy, when it has the old control file and the new WAL.
+        await snapshot.OverlayDataAsync("global");
+        await cluster.SetTtlAsync(LongTtl + 1);
         await snapshot.OverlayDataAsync();
         foreach (TestNode standby in cluster.DataNodes.Where(node => node != old))
             await Wait.UntilAsync($"{standby.Name} to detach", async () => await standby.TrySqlAsync("SHOW primary_conninfo") is "");

@@ -31,7 +31,7 @@ internal sealed class NodeSnapshot(TestNode node, string copy)
     public Task RestoreDataAsync() => ReplaceAsync(node.DataDirectory, CopiedData);
 
     /// <summary>Copies the data over the stopped node's directory, so that newer files stay.</summary>
-    public Task OverlayDataAsync() => Shell.MustAsync("cp", "-a", CopiedData + "/.", node.DataDirectory);
+    public Task OverlayDataAsync(string part = ".") => Shell.MustAsync("cp", "-a", $"{CopiedData}/{part}", node.DataDirectory);
 
     /// <summary>Replaces the data directory of the stopped node but keeps its WAL, as when pg_wal is on a volume of its own.</summary>
     public async Task RestoreDataWithoutWalAsync()
