@@ -30,6 +30,7 @@ internal static class ArchiveEndpoints
                 ? (200, $"Dismissed {string.Join(", ", gaps.Ranges.Select(files => files.Describe(archive.SegmentBytes)))}.")
                 : (409, outcome.Reason);
         }
+        RequestRecord.Keep(context);
         await Reply.Text(context, status, text);
     }
 

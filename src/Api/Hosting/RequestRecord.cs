@@ -38,6 +38,12 @@ internal sealed partial class RequestRecord(Requester by)
         if (context.Features.Get<RequestRecord>() is { } record) record.isTold = true;
     }
 
+    /// <summary>Records the request itself, because its command has no event.</summary>
+    public static void Keep(HttpContext context)
+    {
+        if (context.Features.Get<RequestRecord>() is { } record) record.isTold = false;
+    }
+
     private Requester By { get; } = by;
 
     /// <summary>A handler whose requests are recorded.</summary>

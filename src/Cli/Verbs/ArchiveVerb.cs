@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Verbs;
 
@@ -15,10 +16,13 @@ internal static class ArchiveVerb
         var command = new Command("archive", "Show the WAL files that are not in the archive yet") { name, dismiss, force };
         command.SetAction(async (parsed, stop) =>
         {
-            using ClusterClient cluster = (await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop)).Item1;
+            (ClusterClient cluster, ClusterView view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            using ClusterClient opened = cluster;
             ArchiveResponse archive = (await cluster.Api.GetAsync("/archive", stop)).Require<ArchiveResponse>();
             bool hasGaps = archive.Unarchived.Any(static wal => wal.State == "gap");
             foreach (UnarchivedInfo wal in archive.Unarchived) terminal.Output.WriteLine(Describe(wal));
+            if (view.Leader is { } leader && ClusterView.Problems(leader).FirstOrDefault(static found => found.Code == ProblemCodes.Archiving) is { } failing)
+                terminal.Error.WriteLine($"Warning: {leader.Name}: {failing.Message}");
             if (!hasGaps || !parsed.GetValue(dismiss))
             {
                 terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and feature level 8."

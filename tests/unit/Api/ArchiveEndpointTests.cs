@@ -24,6 +24,7 @@ public sealed class ArchiveEndpointTests
 
         Assert.Equal((200, "Dismissed 000000010000000000000003 to 000000010000000000000004."), await api.SendAsync("DELETE", "/archive/gaps"));
         Assert.Equal([backlog, current], cluster.State.Archive!.Unarchived.ToList());
+        Assert.NotNull(await api.Node.WaitForAsync(state => state.Events.Any(record => record.By is not null), TimeSpan.FromSeconds(30), default));
         Assert.Equal((404, "No gap in the WAL archive is recorded."), await api.SendAsync("DELETE", "/archive/gaps"));
     }
 }
