@@ -39,9 +39,9 @@ internal static class RestartAgentVerb
                 + "and run 'patroni-raft resume'. PostgreSQL keeps running meanwhile.");
         }
 
-        terminal.Output.WriteLine($"Restarting the agent of {name} (version {before.Version})");
         var answer = await api.ChangeOnlyAsync(address, HttpMethod.Post, "/agent/restart", ApiJson.ToTree(new AgentRestartRequest(seconds)), cancellation);
         if (!answer.IsSuccess) throw answer.Status is 400 or 409 ? new CliException($"On {name}, {answer.Body.Trim()}.") : answer.Unexpected();
+        terminal.Output.WriteLine($"Restarting the agent of {name} (version {before.Version})");
         terminal.Output.WriteLine("Waiting for the new agent");
         for (var waited = Stopwatch.StartNew(); waited.Elapsed.TotalSeconds < seconds; await Task.Delay(Pause, cancellation))
         {
