@@ -108,16 +108,19 @@ internal static class ClusterRoleVerbs
         var operations = new OperationClient(cluster);
         var plan = await StartAsync(operations, view, wish, isCheck: false, cancellation);
         OperationDisplay.Warn(plan, terminal);
-        var (told, shown) = ("", 0L);
+        var (told, shown, began) = ("", 0L, Stopwatch.GetTimestamp());
         async Task ShowAsync(OperationInfo now)
         {
             if (shown != 0 && Stopwatch.GetElapsedTime(shown) < TimeSpan.FromSeconds(1)) return;
             shown = Stopwatch.GetTimestamp();
-            if (wish.Token is not null && now.WaitingFor is { } reason && reason != told) terminal.Output.WriteLine($"Waiting: for {told = reason}");
+            bool explains = wish.Token is not null || Stopwatch.GetElapsedTime(began) > TimeSpan.FromSeconds(5);
+            if (explains && now.WaitingFor is { } reason && reason != told) terminal.Output.WriteLine($"Waiting: for {told = reason}");
             await wish.ShowProgressAsync(cluster, view.Leader!.Name, terminal, cancellation);
         }
 
-        OperationDisplay.RequireSuccess(await operations.FollowAsync(plan.Operation!, ShowAsync, interrupts.Received, cancellation));
+        OperationInfo ended = OperationDisplay.RequireSuccess(await operations.FollowAsync(plan.Operation!, ShowAsync, interrupts.Received, cancellation));
+        if (ended.Result?.Split(PromotionParameters.WarningMark, 2) is [_, var warning])
+            terminal.Error.WriteLine($"Warning: {warning}. Promoted anyway because of --force, so data loss is possible.");
     }
 
     private static async Task TellTokenAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)

@@ -92,6 +92,7 @@ public static class RestoreCommandRules
     internal static SegmentRange? ProbeDue(NodeView view)
     {
         PostgresObservation seen = view.Observed.Postgres;
+        if (ArchiveCheckRules.ProbeDue(view) is { } known) return known;
         if (!view.Traits.RestoresFromArchive || view.State.IsStandbyCluster) return null;
         if (view.State.Leadership is not Led led)
         {
@@ -111,12 +112,15 @@ public static class RestoreCommandRules
         && world.Server is StandbyServer { IsStreaming: true, Recovery.WithoutArchiveSinceMs: null } && MaySuspend(world);
 
     /// <summary>The problem of a silent or fatal call that the member cannot do without, or null.</summary>
-    internal static MemberProblem? Problem(NodeView view) => !Hangs(view.Server) && !(view.Server is ServerStopped && IsFatal(view)) ? null : new(
-        ProblemCodes.RestoreHangs,
-        (Hangs(view.Server) ? $"restore_command has delivered nothing for more than {SilentMs / 1000} s" : "restore_command fails and stops PostgreSQL")
-        + "; check the WAL archive"
-        + (view.State.Leadership is Led ? "" : ". To promote this member without the WAL that is only in the archive, run: "
-            + $"patroni-raft failover --candidate {view.Self} --accept-data-loss"));
+    internal static MemberProblem? Problem(NodeView view)
+    {
+        bool hangs = Hangs(view.Server);
+        if (!hangs && !(view.Server is ServerStopped && IsFatal(view))) return null;
+        string fault = hangs ? $"has delivered nothing for more than {SilentMs / 1000} s" : "fails and stops PostgreSQL";
+        string advice = view.State.Leadership is Led ? "" : ". To promote this member without the WAL that is only in the archive, run: "
+            + $"patroni-raft failover --candidate {view.Self} --accept-data-loss";
+        return new(ProblemCodes.RestoreHangs, $"restore_command {fault}; check the WAL archive{advice}");
+    }
 
     /// <summary>Whether a start that failed because of the command can now do without it, and so need not wait for its retry.</summary>
     internal static bool RetriesAtOnce(NodeView view) =>

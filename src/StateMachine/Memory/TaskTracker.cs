@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
@@ -132,6 +133,7 @@ public sealed record TaskTracker(MemberTask Task, long SinceMs)
     {
         if (!IsOpen) return null;
         (TaskState state, string reason, TaskResult result) = Failure is { } failure ? (TaskState.Failed, failure.Reason, default)
+            : Task.Kind == TaskKind.CheckArchive ? WithoutResult(ArchiveCheckRules.Progress(view, SinceMs))
             : Task.Kind >= TaskKind.PrepareUpgrade ? UpgradeProgress.Of(Task, SinceMs, view)
             : WithoutResult(Progress(view));
         return state > Task.State ? new(new(view.Self, view.Report), Task.Index, state, reason, result) : null;

@@ -43,6 +43,7 @@ internal static class MemberProgress
             { Kind: TaskKind.Verify, Position.IsValid: true } => $"replay WAL up to {task.Position}",
             { Kind: TaskKind.Verify } => "report that PostgreSQL runs and has read the current configuration",
             { Kind: TaskKind.CheckRemote } => "check the remote primary",
+            { Kind: TaskKind.CheckArchive } => "check that the WAL archive is readable",
             { Kind: TaskKind.PrepareUpgrade } => "finish its checks",
             { Kind: TaskKind.StopPrimary or TaskKind.StepDown } => "stop PostgreSQL",
             { Kind: TaskKind.ConfirmReserve } => "confirm that it can take over",

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -15,12 +16,15 @@ public sealed record PromotionParameters(string? Token = null, bool Force = fals
 {
     /// <summary>The kind of the operation.</summary>
     public const string Kind = "promote-cluster";
+
+    /// <summary>In the result of a successful promotion, this text precedes a warning.</summary>
+    public const string WarningMark = ". Warning: ";
 }
 
 /// <summary>Promotes a standby cluster, after the last WAL of the demoted cluster if a token names it.</summary>
 internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>(OperationParameters.Default.PromotionParameters)
 {
-    private const string CatchUp = "catch-up", CheckRemote = "check-remote", Promote = "promote";
+    private const string CatchUp = "catch-up", CheckRemote = "check-remote", CheckArchive = "check-archive", Promote = "promote";
 
     public override string Kind => PromotionParameters.Kind;
 
@@ -48,6 +52,11 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };
         if (token is null)
         {
+            // If no remote server tells its position, only the archive can show whether WAL is missing.
+            if (state is { FeatureLevel: >= FeatureLevels.ArchiveLevel, Settings.Remote.RestoreCommand.Length: > 0 } && input.Site?.Remote is null)
+                step = step with { Tasks = [new(leader, TaskKind.CheckArchive)] };
+            if (!step.Tasks.IsEmpty && !parameters.Force)
+                return new OperationPlan.Ready(step with { Name = CheckArchive }, ["Check that the WAL archive is readable", $"Promote {leader}"]);
             return new OperationPlan.Ready(step, [$"Promote {leader}"])
             { With = LeaveRemote(state), Warnings = risk is null ? [] : [$"{risk.Sentence}. Promoting anyway because of --force"] };
         }
@@ -60,15 +69,17 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
     protected override OperationMove Next(Operation operation, PromotionParameters parameters, PlanInput input)
     {
         (ClusterState state, OperationStep step) = (input.State, operation.Step);
-        if (IsPromoted(state)) return new Succeed($"{state.Leader} is the primary");
+        if (IsPromoted(state)) return AfterPromotion(step, state);
         if (state.Leader is not { } leader) return new Wait("the cluster to have a leader");
         if (step.Name == Promote)
         {
+            string fetch = ArchivedWalRules.FormerRestoreCommand(state) is null ? "" : "fetch the archived WAL and ";
             return state.Config.Settings.IsStandbyCluster
                 ? new Fail("standby_cluster was set again in the dynamic configuration")
-                : new Wait($"{leader} to become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}",
+                : new Wait($"{leader} to {fetch}become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}",
                     leader, state.Members.GetValueOrDefault(leader)?.Report.ReplayLsn ?? default);
         }
+        if (step.Name == CheckArchive) return AwaitArchive(step, leader, state);
         if (DemotionToken.Parse(parameters.Token ?? "") is not { } token) return new Fail(PromotionRules.NoToken(parameters.Token ?? ""));
         SiteFacts site = Reported(state, leader);
         if (PromotionRules.WhyUnusable(token, site) is { } unusable) return new Fail(unusable);
@@ -95,6 +106,23 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
     public override OperationUndo Undo(Operation operation, ClusterState state) => new(state.Config.Settings.IsStandbyCluster
         ? operation.Step.Name == Promote ? "" : "Nothing was changed."
         : "The configuration was changed, so the leader is promoted as soon as it can be. Check 'list' and the leader's agent log.");
+
+    private static OperationMove AwaitArchive(OperationStep step, NodeName leader, ClusterState state) => step.TaskOf(leader) switch
+    {
+        null => new Advance(step with { Node = leader, Tasks = [new(leader, TaskKind.CheckArchive)] }),
+        { IsOpen: true } task => MemberProgress.Await(task, state),
+        { State: TaskState.Failed } task => new Fail($"{PromotionRules.OfArchive(task)}"),
+        _ => new Advance(step with { Name = Promote, Tasks = [] }, LeaveRemote(state)),
+    };
+
+    /// <summary>With <c>--force</c>, the archive is checked during the promotion, and a failure is only a warning.</summary>
+    private static OperationMove AfterPromotion(OperationStep step, ClusterState state) => step.Tasks switch
+    {
+        [{ Kind: TaskKind.CheckArchive, IsOpen: true } task] when task.Node == state.Leader => MemberProgress.Await(task, state),
+        [{ Kind: TaskKind.CheckArchive, State: TaskState.Failed } task] =>
+            new Succeed($"{state.Leader} is the primary{PromotionParameters.WarningMark}{PromotionRules.OfArchive(task).Sentence}"),
+        _ => new Succeed($"{state.Leader} is the primary"),
+    };
 
     private static MemberTask Replay(NodeName node, DemotionToken token) => new(node, TaskKind.Verify) { Position = new(token.ShutdownLsn.Value + 1) };
 

@@ -40,6 +40,11 @@ public static class PromotionRules
         : new($"A remote server did not answer and may still accept writes ({failure})",
             "Try again, or use --force if you are sure that the server accepts no writes");
 
+    /// <summary>The risk of a failed <see cref="TaskKind.CheckArchive"/>.</summary>
+    internal static PromotionRisk OfArchive(MemberTask failed) =>
+        new($"The WAL archive may be unreadable, and may have commits that {failed.Node} lacks ({failed.Reason})",
+            "Check the PostgreSQL log, repair restore_command and try again. To accept the data loss, use --force");
+
     /// <summary>What the remote cluster has, or will write, that a promotion now loses; null if nothing is known.</summary>
     public static PromotionRisk? WhatIsLost(SiteFacts? site, bool hasToken)
     {

@@ -152,6 +152,8 @@ public enum TaskKind
     StepDown,
     /// <summary>Confirm that the reserve still has the old version's data.</summary>
     ConfirmReserve,
+    /// <summary>Fail unless the WAL archive returns the last complete segment of the member. Needs feature level 8.</summary>
+    CheckArchive,
 }
 
 /// <summary>The states of a task. The numbers are part of the wire format.</summary>

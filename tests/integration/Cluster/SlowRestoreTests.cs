@@ -83,7 +83,54 @@ public sealed class SlowRestoreTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public Task A_standby_cluster_is_promoted_with_all_archived_wal_unless_the_loss_is_accepted(bool acceptsLoss) => GatedArchive.RunAsync(
+    public Task A_standby_cluster_is_promoted_with_all_archived_wal_unless_the_loss_is_accepted(bool acceptsLoss) =>
+        BehindArchiveAsync(["restore-slow", "restore-held"], async (second, leader, archive) =>
+        {
+            Task<Printed> promotion = second.CommandAsync("promote-cluster", SecondSite.Scope, "--force");
+            if (acceptsLoss)
+            {
+                await second.LeaderlessAsync("--accept-data-loss");
+                await second.CommandAsync("failover", "--candidate", leader.Name, "--accept-data-loss", "--force");
+                await second.PrimaryAsync();
+            }
+            archive.Open("restore-held");
+
+            Assert.True((await promotion).ExitCode == 0, (await promotion).ToString());
+            if (!acceptsLoss) Assert.Equal((200L, ""), (await leader.SqlAsync<long>("SELECT count(*) FROM rows"), (await promotion).Error));
+        });
+
+    [Fact]
+    public Task A_standby_cluster_is_not_promoted_while_its_archive_is_unreadable() => BehindArchiveAsync(["restore-unreachable"], async (_, leader, archive) =>
+    {
+        Assert.Contains("The WAL archive may be unreadable", await PromoteAsync());
+        Assert.True(await leader.SqlAsync<bool>("SELECT pg_is_in_recovery()"));
+
+        archive.Open("restore-unreachable");
+
+        Assert.Equal($"{leader.Name} is the primary", await PromoteAsync());
+        Assert.Equal(200L, await leader.SqlAsync("SELECT count(*) FROM rows"));
+
+        async Task<string?> PromoteAsync()
+        {
+            var started = await Rest.SendAsync(HttpMethod.Post, leader.ApiUrl + "/operations", new JsonObject { ["kind"] = "promote-cluster" }, Wait.Seconds);
+            Assert.True(started.Json?["operation"] is not null, started.Body);
+            string? reason = null;
+            await Wait.UntilAsync("the operation to end", async () =>
+                (reason = (string?)(await leader.GetAsync($"/operations/{started.Json!["operation"]!["id"]}")).Json?["result"]) is { Length: > 0 });
+            return reason;
+        }
+    });
+
+    [Fact]
+    public Task A_forced_promotion_warns_of_an_unreadable_archive() => BehindArchiveAsync(["restore-unreachable"], async (second, _, _) =>
+    {
+        Printed promotion = await second.CommandAsync("promote-cluster", SecondSite.Scope, "--force");
+
+        Assert.True(promotion.ExitCode == 0 && promotion.Error.Contains("data loss is possible", StringComparison.Ordinal), promotion.ToString());
+    });
+
+    /// <summary>Runs a scenario on a standby cluster whose remote primary is lost, and whose last 200 rows are only in the archive.</summary>
+    private static Task BehindArchiveAsync(string[] gates, Func<TestCluster, TestNode, GatedArchive, Task> scenario) => GatedArchive.RunAsync(
         ClusterOptions.Calm with { DataNodes = 1 }, restores: false, async (first, archive) =>
         {
             JsonObject section = SecondSite.Behind(first);
@@ -95,21 +142,10 @@ public sealed class SlowRestoreTests
                 await second.ConfigureAsync($$"""{"ttl": 12, "standby_cluster": {"host": null, "port": null, "restore_command": "{{archive.RestoreCommand}}"} }""");
                 await Wait.UntilAsync("streaming to end", async () => await leader.TrySqlAsync("SHOW primary_conninfo") is ""
                     && await remote.TrySqlAsync("SELECT count(*) FROM pg_stat_replication") is 0L);
-                archive.Close("restore-slow");
-                archive.Close("restore-held");
+                Array.ForEach(gates, archive.Close);
                 await archive.HasAsync(await GatedArchive.WriteAsync(remote, 2));
                 remote.Crash();
-
-                Task<Printed> promotion = second.CommandAsync("promote-cluster", SecondSite.Scope, "--force");
-                if (acceptsLoss)
-                {
-                    await second.LeaderlessAsync("--accept-data-loss");
-                    await second.CommandAsync("failover", "--candidate", leader.Name, "--accept-data-loss", "--force");
-                }
-                else archive.Open("restore-held");
-
-                Assert.True((await promotion).ExitCode == 0, (await promotion).ToString());
-                if (!acceptsLoss) Assert.Equal(200L, await leader.SqlAsync("SELECT count(*) FROM rows"));
+                await scenario(second, leader, archive);
             });
         });
 

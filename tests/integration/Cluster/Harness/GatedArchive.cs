@@ -21,6 +21,7 @@ internal sealed class GatedArchive(TestCluster cluster)
     private const string Get = """
         root=${0%/*}
         test ! -e $root/restore-fatal || exit 255
+        test ! -e $root/restore-unreachable || exit 1
         while test -e $root/restore-held; do sleep 0.1; done
         test -e $root/archive/$1 || exit 1
         test ! -e $root/restore-slow || sleep 7
@@ -87,9 +88,10 @@ internal sealed class GatedArchive(TestCluster cluster)
         TestNode primary = await cluster.PrimaryAsync();
         string[] last = await WriteAsync(primary, 1);
         await HasAsync(last);
-        // Earlier releases have no such route. Their tests then fail for the right reason.
+        // Earlier releases answer an unknown route with the node status. Their tests then fail for the right reason.
         await Wait.UntilAsync("the cluster to know of no unarchived WAL", async () => await primary.GetAsync("/archive") is var answer
-            && (answer.Status == 404 || (answer.Json?["unarchived"] is JsonArray and [var only] && string.CompareOrdinal((string?)only!["first"], last[0]) > 0)));
+            && (answer.Json?["role"] is not null
+                || (answer.Json?["unarchived"] is JsonArray and [var only] && string.CompareOrdinal((string?)only!["first"], last[0]) > 0)));
     }
 
     /// <summary>Lets every running server remove the WAL that it does not need, and then overwrite what it has recycled.</summary>
