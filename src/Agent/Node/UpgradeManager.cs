@@ -17,6 +17,7 @@ namespace Patroni.Raft.Agent.Node;
 /// <summary>Runs the jobs of a major upgrade that the core orders, and keeps the node's <see cref="UpgradeRecord"/>. It outlives a change of version.</summary>
 internal sealed partial class UpgradeManager
 {
+    private const long RecentMs = 60_000;
     private readonly Voter voter;
     private readonly ILogger log;
     private readonly Lock gate = new();
@@ -24,6 +25,7 @@ internal sealed partial class UpgradeManager
     private ImmutableDictionary<UpgradeOrder, UpgradeOutcome> outcomes = ImmutableDictionary<UpgradeOrder, UpgradeOutcome>.Empty;
     private volatile Job? running;
     private volatile bool hasSwitched;
+    private (UpgradeParameters Asked, NodeName? Leader, long EndedMs)? lastCheck;
 
     /// <param name="voter">The node.</param>
     /// <param name="instance">The instance of the version in effect.</param>
@@ -101,11 +103,7 @@ internal sealed partial class UpgradeManager
         switch (order.Job)
         {
             case UpgradeJob.Prepare:
-                await DiscardAsync(layout, state);
-                var check = new UpgradeCheck(layout, asked!.From, asked.To);
-                check.CheckPaths();
-                Store(own => own with { Id = order.Id, Stage = UpgradeStage.Prepared, To = asked.To, System = state.SystemIdentifier });
-                return await check.RunAsync(asked.BinDir, state.Settings, cancellation);
+                return await PrepareAsync(order.Id, asked!, layout, state, cancellation);
             case UpgradeJob.Convert:
                 PgUpgrade tool = await PgUpgrade.OfAsync(layout, asked!.From, asked.To, asked.BinDir, cancellation);
                 Store(static own => own with { Stage = UpgradeStage.Converting });
@@ -127,15 +125,37 @@ internal sealed partial class UpgradeManager
                 return "";
             case UpgradeJob.Analyze:
                 return await UpgradeFollowUp.AnalyzeAsync(instance.Settings, state.Upgrade!.Major, cancellation);
+            case UpgradeJob.Compare:
+                return await UpgradeInventory.CompareAsync(instance.Settings, record, state, cancellation);
             case UpgradeJob.Confirm:
                 DirectoryState found = await DataDirectory.InspectAsync(instance.Settings, cancellation);
                 if (found is not DirectoryState.Valid valid) throw new IOException(found.Describe());
                 return valid.Control.SystemIdentifier == state.Upgrade!.OldSystem ? "" : throw new IOException("it no longer has the data of the old version");
             default:
-                UpgradeFollowUp.RemoveOld(layout, record, cancellation);
+                UpgradeFollowUp.RemoveOld(layout, record, state.Upgrade!.Major, cancellation);
                 Store(static own => own with { OldDirectories = [] });
                 return "";
         }
+    }
+
+    private async Task<string> PrepareAsync(long id, UpgradeParameters asked, UpgradeLayout layout, ClusterState state, CancellationToken cancellation)
+    {
+        await DiscardAsync(layout, state);
+        bool prepares = state.Operation!.Kind == UpgradeParameters.Kind;
+        // The command runs a check right before the upgrade, and a rehearsal takes as long as the write pause.
+        bool isRehearsed = prepares && lastCheck is { } last && (last.Asked, last.Leader) == (asked, state.Leader) && BootClock.NowMs - last.EndedMs < RecentMs;
+        lastCheck = null;
+        var check = new UpgradeCheck(layout, asked.From, asked.To)
+        {
+            Prepares = prepares,
+            Rehearses = !isRehearsed,
+            AgentSettings = FileSettings.Of(voter.Configuration.Current, state.Settings),
+        };
+        check.CheckPaths();
+        Store(own => own with { Id = id, Stage = UpgradeStage.Prepared, To = asked.To, System = state.SystemIdentifier });
+        string findings = await check.RunAsync(asked.BinDir, state, cancellation);
+        if (!prepares) lastCheck = (asked, state.Leader, BootClock.NowMs);
+        return findings;
     }
 
     private async Task FetchAsync(long id, UpgradeLayout layout, ClusterState state, CancellationToken cancellation)

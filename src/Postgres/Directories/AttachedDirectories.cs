@@ -50,7 +50,8 @@ public static partial class AttachedDirectories
         IEnumerable<AttachedDirectory> wanted = tablespaces.Select(path => new AttachedDirectory(false, 0, major, path));
         if (wal is not null) wanted = wanted.Append(new(true, 0, major, wal));
         ImmutableArray<AttachedDirectory> empty = [.. wanted.Where(
-            directory => Path.IsPathRooted(directory.Path) && !directory.Path.Contains('\n') && IsMissingOrEmpty(directory.Path))];
+            directory => Path.IsPathRooted(directory.Path) && !directory.Path.Contains('\n')
+                && (IsMissingOrEmpty(directory.Path) || (!directory.IsWal && OccupiedTablespaces.IsOccupied(directory.Path, major))))];
         if (empty.IsEmpty) return;
         Write(settings, [.. Read(settings).Where(known => empty.All(claimed => claimed.Path != known.Path)), .. empty]);
     }
@@ -153,7 +154,7 @@ public static partial class AttachedDirectories
                         FailedDirectories.Mark(movedData, isCustom: true);
                     }
                     MoveFiles(directory.Path, target = Path.Combine(movedData, "pg_wal"));
-                    FailedDirectories.Prune(settings.DataDir);
+                    FailedDirectories.Prune(settings.DataDir, settings.DataDir);
                 }
             }
             else if (!MoveVersions(directory, target, deletable: linked))
@@ -165,7 +166,7 @@ public static partial class AttachedDirectories
                 File.Delete(link);
                 File.CreateSymbolicLink(link, target);
             }
-            FailedDirectories.Prune(directory.Path);
+            FailedDirectories.Prune(directory.Path, settings.DataDir);
         }
     }
 

@@ -196,7 +196,7 @@ public static class DataDirectory
             return (null, $"cannot move {settings.DataDir} to {target}: {ErrorText.Of(e)}");
         }
         DirectoryWork.Abandon(settings.StateDirectory);
-        FailedDirectories.Prune(settings.DataDir);
+        FailedDirectories.Prune(settings.DataDir, settings.DataDir);
         // Dying here leaves them to the next attempt, which finds them in the record.
         return (target, MoveAttached(settings, target, stamp));
     }

@@ -19,7 +19,7 @@ internal static class FailedDirectories
     internal static void Mark(string directory, bool isCustom) => DurableFile.Write(Path.Combine(directory, MarkName), isCustom ? CustomMark : "initdb\n");
 
     /// <summary>Deletes the older ones.</summary>
-    internal static void Prune(string directory)
+    internal static void Prune(string directory, string dataDir)
     {
         string prefix = Path.GetFileName(directory.TrimEnd('/')) + AttachedDirectories.FailedSuffix;
         try
@@ -27,7 +27,7 @@ internal static class FailedDirectories
             string[] failed = [.. Directory.EnumerateDirectories(Path.GetDirectoryName(directory.TrimEnd('/'))!, prefix + "*")
                 .Where(path => IsOurs(path, prefix)).Order(StringComparer.Ordinal)];
             int first = failed.Length > 0 && DurableFile.ReadOrNull(Path.Combine(failed[0], MarkName)) == CustomMark ? 1 : 0;
-            foreach (string old in failed.Skip(first).SkipLast(Kept)) Directory.Delete(old, recursive: true);
+            foreach (string old in failed.Skip(first).SkipLast(Kept)) LiveData.TryDelete(old, dataDir);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -91,10 +91,10 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
                 DataDirectory.Prepare(settings.DataDir, forUserCommand: !method.IsBaseBackup);
                 // pgBackRest takes the file that a crash left for a running server. The proof says that none runs.
                 TryDelete(Path.Combine(settings.DataDir, PostmasterPidFile.FileName));
-                if (method.IsBaseBackup) await ClaimAttachedAsync(method, request.Source!, cancellation);
+                ReplicaMethod placed = method.IsBaseBackup ? await ClaimAttachedAsync(method, request.Source!, cancellation) : method;
                 DirectoryWork.Begin(settings.StateDirectory, DirectoryWorkKind.Clone, settings.DataDir,
                     $"{method.Name} from {request.Source?.Node.Value ?? "no leader"}");
-                string? failure = await RunMethodAsync(method, request.Source, passFile, progress, cancellation);
+                string? failure = await RunMethodAsync(placed, request.Source, passFile, progress, cancellation);
                 UsesSource?.Invoke(SourceUse.None);
                 DirectoryWork.Seal(settings.StateDirectory, settings.DataDir);
                 if (cancellation.IsCancellationRequested) return new CloneResult.Cancelled();
@@ -152,6 +152,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             return new CloneResult.Failed(
                 $"{method.Name} copied a different cluster: its system identifier is {control.SystemIdentifier}, but this "
                     + $"cluster's is {expected}; check the method's source");
+        OccupiedTablespaces.Settle(settings.DataDir);
         DataDirectory.CorrectMode(settings.DataDir);
         DataDirectory.OpenAsCopied(settings.DataDir);
         // A copy of another cluster must not start writing to that cluster's archive.
@@ -171,15 +172,21 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
     /// Notes what pg_basebackup will fill outside of the data directory. It copies tablespaces first: dying then it leaves nothing that points to them. A
     /// source that does not tell its tablespaces costs only that.
     /// </summary>
-    private async Task ClaimAttachedAsync(ReplicaMethod method, CloneSource source, CancellationToken cancellation)
+    private async Task<ReplicaMethod> ClaimAttachedAsync(ReplicaMethod method, CloneSource source, CancellationToken cancellation)
     {
-        if ((await ServerBinaries.MajorVersionAsync(settings, cancellation)).Version is not { } major) return;
+        if ((await ServerBinaries.MajorVersionAsync(settings, cancellation)).Version is not { } major) return method;
         Dictionary<string, string> mapping = [];
         foreach (ToolOption option in method.Options)
             if (option is { Name: "tablespace-mapping", Value: { } pair } && pair.Split('=', 2) is [var from, var to]) mapping[from.TrimEnd('/')] = to;
         ImmutableArray<string> locations = await LeaderInspection.TablespacesAsync(source.Address, settings, TimeSpan.FromSeconds(10), cancellation);
         AttachedDirectories.Claim(settings, major, method.Options.FirstOrDefault(static o => o.Name is "waldir" or "xlogdir")?.Value,
             locations.Select(location => mapping.GetValueOrDefault(location, location)));
+        IEnumerable<ToolOption> redirections =
+            from location in locations
+            let own = mapping.GetValueOrDefault(location, location)
+            where OccupiedTablespaces.IsOccupied(own, major)
+            select OccupiedTablespaces.Redirect(location, own, settings.DataDir);
+        return method with { Options = [.. redirections, .. method.Options] };
     }
 
     private async Task<string?> RunMethodAsync(

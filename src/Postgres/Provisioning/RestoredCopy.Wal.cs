@@ -1,4 +1,5 @@
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.DataSafety;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -103,17 +104,19 @@ public sealed partial class RestoredCopy
     {
         // Never beside a link to a tablespace: PostgreSQL takes for one whatever is there.
         string next = Path.Combine(dataDir, WalName + Next);
-        Clear(next);
+        Clear(next, dataDir);
         File.CreateSymbolicLink(next, target);
         Exchange(next, Path.Combine(dataDir, entry));
         File.Delete(next);
     }
 
     /// <summary>Removes what an interrupted attempt left.</summary>
-    private static void Clear(string path)
+    private void Clear(string path) => Clear(path, inUse);
+
+    private static void Clear(string path, string inUse)
     {
         if (new FileInfo(path).LinkTarget is not null) File.Delete(path);
-        else if (Directory.Exists(path)) Directory.Delete(path, recursive: true);
+        else if (!LiveData.TryDelete(path, inUse)) throw new IOException($"{path} is part of the data in {inUse}, and was not deleted");
     }
 
     private static void Exchange(string one, string other)

@@ -300,9 +300,9 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
             // As long as the directory is there that leads to them.
             foreach (string part in PartsOutside()) Clear(part);
         }
-        if (isThere) Directory.Delete(DataDir, recursive: true);
+        if (isThere) Clear(DataDir);
         if (note is not null) RemoveSockets(note);
-        if (Directory.Exists(Place)) Directory.Delete(Place, recursive: true);
+        Clear(Place);
         return null;
     }
 

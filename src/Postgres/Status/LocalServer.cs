@@ -43,7 +43,7 @@ public sealed class LocalServer : IAsyncDisposable
             () => $"{string.Concat(parameters.Select(static p => $"-c {p.Key}={Escape(p.Value)} "))}{SessionOptions.OfSuperuser(settings.DataDir)}");
 
     // As pg_split_opts reads them (postinit.c).
-    private static string Escape(string value) => value.Replace(@"\", @"\\").Replace(" ", @"\ ").Replace("\t", "\\\t").Replace("\n", "\\\n");
+    internal static string Escape(string value) => value.Replace(@"\", @"\\").Replace(" ", @"\ ").Replace("\t", "\\\t").Replace("\n", "\\\n");
 
     /// <summary>
     /// The local instance as replication user, who has lines of his own in pg_hba.conf: by socket if <c>use_unix_socket_repl</c> says so, whatever

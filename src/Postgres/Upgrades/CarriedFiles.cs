@@ -12,11 +12,18 @@ namespace Patroni.Raft.Postgres.Upgrades;
 /// <param name="moves">The directories whose paths change.</param>
 internal sealed partial class CarriedFiles(int major, params (string From, string To)[] moves)
 {
-    /// <summary>Fills a data directory. The member keeps its incarnation, because it keeps every commit.</summary>
-    public void OfData(string from, string to) => Carry(from, to, static entry => entry.Name is DataIncarnation.FileName
-        || !(entry.Name is "base" or "global" or "PG_VERSION" or "lost+found" or "current_logfiles" or "backup_manifest"
-            || (entry is DirectoryInfo && entry.Name.StartsWith("pg_", StringComparison.Ordinal) && entry.Name != "pg_log")
-            || Transient().IsMatch(entry.Name)));
+    private static readonly string[] OfServer =
+    [
+        "base", "global", "PG_VERSION", "lost+found", "current_logfiles", "backup_manifest", "pg_commit_ts", "pg_dynshmem", "pg_logical", "pg_multixact",
+        "pg_notify", "pg_replslot", "pg_serial", "pg_snapshots", "pg_stat", "pg_stat_tmp", "pg_subtrans", "pg_tblspc", "pg_twophase", "pg_upgrade_output.d",
+        "pg_wal", "pg_xact",
+    ];
+
+    /// <summary>Whether an entry of the data directory is carried over. The member keeps its incarnation, because it keeps every commit.</summary>
+    public static bool Carries(string name) => name is DataIncarnation.FileName || !(OfServer.Contains(name) || Transient().IsMatch(name));
+
+    /// <summary>Fills a data directory.</summary>
+    public void OfData(string from, string to) => Carry(from, to, static entry => Carries(entry.Name));
 
     /// <summary>Fills a separate configuration directory.</summary>
     public void OfConfiguration(string from, string to) => Carry(from, to, static entry => !Transient().IsMatch(entry.Name));
@@ -25,7 +32,7 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
     internal string Translate(string text)
     {
         foreach ((string from, string to) in moves.Where(static move => move.From != move.To))
-            text = Regex.Replace(text, $@"(?<![\w/.-]){Regex.Escape(AsLatin1(from))}(?![\w.-])", _ => AsLatin1(to));
+            text = UpgradeLayout.Mention(AsLatin1(from)).Replace(text, _ => AsLatin1(to));
         return Setting().Replace(text, setting => !RemovedParameters.IsGone(setting.Groups[1].Value, major) ? setting.Value
             : setting.Groups[1].Value.Equals("force_parallel_mode", StringComparison.OrdinalIgnoreCase) ? "debug_parallel_query"
             : $"# PostgreSQL {major} does not have this parameter: {setting.Value}");
@@ -43,7 +50,7 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
                 continue;
             }
             File.Delete(target);
-            if (entry.LinkTarget is { } link) File.CreateSymbolicLink(target, link);
+            if (entry.LinkTarget is { } link) File.CreateSymbolicLink(target, Retarget(link, from));
             else if (IsConfiguration(entry.Name) && File.ReadAllText(entry.FullName, Encoding.Latin1) is var text)
                 DurableFile.Write(target, Encoding.Latin1.GetBytes(Translate(text)), entry.UnixFileMode);
             else if (Libc.Link(entry.FullName, target) != 0) DurableFile.Copy(entry.FullName, target);
@@ -51,7 +58,17 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
         DurableFile.FsyncDirectory(to);
     }
 
-    private static bool IsConfiguration(string name) =>
+    /// <summary>The target of a symbolic link after the moves. A relative link that leaves a moved directory becomes absolute.</summary>
+    private string Retarget(string link, string directory)
+    {
+        static bool IsIn(string path, string root) => (path + "/").StartsWith(root + "/", StringComparison.Ordinal);
+        string Moved(string path) => moves.FirstOrDefault(move => IsIn(path, move.From)) is ({ } from, { } to) ? to + path[from.Length..] : path;
+        string target = Moved(Path.GetFullPath(link, directory));
+        return Path.GetFullPath(link, Moved(directory)) == target ? link : target;
+    }
+
+    /// <summary>Whether the paths in a file of this name are translated.</summary>
+    internal static bool IsConfiguration(string name) =>
         name.EndsWith(".conf", StringComparison.Ordinal) || name.EndsWith(".conf.backup", StringComparison.Ordinal);
 
     private static string AsLatin1(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));

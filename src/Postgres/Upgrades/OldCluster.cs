@@ -5,7 +5,7 @@ using Patroni.Raft.Postgres.Status;
 namespace Patroni.Raft.Postgres.Upgrades;
 
 /// <summary>What the running server says about the cluster that is to be upgraded.</summary>
-internal sealed record OldCluster(bool IsStandby, string InstallUser, string Encoding, string Collate, string Ctype)
+internal sealed record OldCluster(bool IsStandby, string InstallUser, string Encoding, string Collate, string Ctype, bool InstallUserLogsIn)
 {
     private static readonly TimeSpan QueryLimit = TimeSpan.FromMinutes(2);
 
@@ -21,9 +21,13 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     /// <summary>One example of each option of a table column, as <c>name=value</c>.</summary>
     public SortedSet<string> ColumnOptions { get; } = new(StringComparer.Ordinal);
 
-    public List<string> LogicalSlots { get; } = [];
+    public List<string> Databases { get; } = [];
 
-    public int Databases { get; private set; }
+    /// <summary>The replication origins that belong to no subscription.</summary>
+    public SortedSet<string> Origins { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The objects whose options name the data directory.</summary>
+    public SortedSet<string> NamingData { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The relations that pg_upgrade creates again.</summary>
     public long Relations { get; private set; }
@@ -40,24 +44,27 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     public static async Task<OldCluster> ReadAsync(PostgresSettings settings, CancellationToken cancellation)
     {
         string[] first = (await QueryAsync(settings, """
-            SELECT pg_is_in_recovery()::text, pg_get_userbyid(10)::text, pg_encoding_to_char(encoding)::text, datcollate::text, datctype::text
+            SELECT pg_is_in_recovery()::text, pg_get_userbyid(10)::text, pg_encoding_to_char(encoding)::text, datcollate::text, datctype::text,
+                (SELECT rolcanlogin::text FROM pg_roles WHERE oid = 10)
             FROM pg_database WHERE datname = 'template0'
             """, cancellation)).FirstOrDefault() ?? throw new IOException("the database template0 does not exist");
-        var cluster = new OldCluster(first[0] == "true", first[1], first[2], first[3], first[4]);
+        var cluster = new OldCluster(first[0] == "true", first[1], first[2], first[3], first[4], first[5] == "true");
         foreach (string[] row in await QueryAsync(settings, "SELECT name, setting, coalesce(sourcefile, '') FROM pg_settings WHERE setting <> ''",
             cancellation))
             cluster.Settings[row[0]] = (row[1], row[2]);
-        foreach (string[] row in await QueryAsync(settings, "SELECT slot_name::text, plugin::text FROM pg_replication_slots WHERE slot_type = 'logical'",
-            cancellation))
-        {
-            cluster.LogicalSlots.Add(row[0]);
-            cluster.Modules.Add(row[1]);
-        }
         await foreach ((string database, List<string[]> rows) in QueryEachAsync(settings, """
             SELECT 'extension', extname::text FROM pg_extension
             UNION SELECT 'module', probin FROM pg_proc WHERE prolang = 13 AND probin IS NOT NULL AND oid >= 16384
             UNION SELECT 'option', min(o) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid, unnest(attoptions) o
                 WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm') AND relpersistence <> 't' GROUP BY split_part(o, '=', 1)
+            UNION SELECT 'module', plugin::text FROM pg_replication_slots WHERE plugin IS NOT NULL
+            UNION SELECT 'origin', roname FROM pg_replication_origin WHERE roname !~ '^pg_'
+            UNION SELECT 'naming', name FROM (SELECT 'the subscription ' || subname, subconninfo FROM pg_subscription
+                UNION SELECT 'the foreign server ' || srvname, srvoptions::text FROM pg_foreign_server
+                UNION SELECT 'a user mapping', umoptions::text FROM pg_user_mapping
+                UNION SELECT 'the foreign table ' || ftrelid::regclass, ftoptions::text FROM pg_foreign_table
+                UNION SELECT 'a setting of a role or database', setconfig::text FROM pg_db_role_setting) o (name, options)
+                WHERE strpos(options, current_setting('data_directory') || '/') > 0
             UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
@@ -67,7 +74,9 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             foreach (string extension in facts["extension"]) cluster.Extensions[extension] = [.. cluster.Extensions.GetValueOrDefault(extension, []), database];
             cluster.Modules.UnionWith(facts["module"]);
             cluster.ColumnOptions.UnionWith(facts["option"]);
-            cluster.Databases++;
+            cluster.Origins.UnionWith(facts["origin"]);
+            cluster.NamingData.UnionWith(facts["naming"]);
+            cluster.Databases.Add(database);
             cluster.Relations += facts["relations"].Sum(long.Parse);
             cluster.LargeObjects += facts["objects"].Sum(long.Parse);
             cluster.CatalogBytes += facts["bytes"].Sum(long.Parse);

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Text;
 using Patroni.Raft.Linux;
@@ -16,8 +15,6 @@ namespace Patroni.Raft.Postgres.Upgrades;
 /// <summary>Runs initdb and pg_upgrade in the working directory. Their servers accept no client and archive nothing.</summary>
 public sealed class PgUpgrade
 {
-    private static readonly TimeSpan StopLimit = TimeSpan.FromSeconds(20), StopPoll = TimeSpan.FromMilliseconds(20);
-    private readonly ConcurrentDictionary<int, ProcessActivity> servers = new();
     private readonly UpgradeLayout layout;
     private readonly int to;
 
@@ -29,6 +26,12 @@ public sealed class PgUpgrade
 
     private PostgresSettings Old => layout.Old;
 
+    /// <summary>The number of databases that are dumped or restored at the same time.</summary>
+    internal static int Jobs => Math.Min(Environment.ProcessorCount, 8);
+
+    /// <summary>Names the role that created the cluster, as which pg_upgrade must run.</summary>
+    private string InstallUserFile => Path.Combine(layout.Work, "install-user");
+
     /// <summary>Finds the programs of the new version.</summary>
     /// <exception cref="IOException">They are not installed.</exception>
     public static async Task<PgUpgrade> OfAsync(UpgradeLayout layout, int from, int to, string? binDir, CancellationToken cancellation) =>
@@ -39,10 +42,10 @@ public sealed class PgUpgrade
     /// <param name="record">What was begun in them.</param>
     public static async Task DiscardAsync(UpgradeLayout layout, UpgradeRecord record)
     {
-        await StopAsync(layout.Staged);
+        await UpgradeServers.StopAsync(layout.Staged);
         if (record.Stage >= UpgradeStage.Converting) Enable(layout);
         DeleteStaged(layout, record);
-        UpgradeLayout.Delete(layout.Work);
+        layout.Delete(layout.Work);
     }
 
     /// <summary>Converts the stopped primary, and writes the manifest.</summary>
@@ -62,7 +65,15 @@ public sealed class PgUpgrade
         File.WriteAllText(hba, "local all all trust\n");
         string options = $"-c config_file='{configuration}' -c hba_file='{hba}' -c archive_mode=off -c synchronous_standby_names= -c ssl=off "
             + "-c logging_collector=off -c shared_buffers=128MB -c huge_pages=off" + (old.MajorVersion >= 17 ? " -c synchronized_standby_slots=" : "");
-        await RunAsync(["--old-datadir", layout.Data, "--old-options", options], [], isCheck: false, cancellation);
+        var reusable = new ReusableFiles(layout.Data, UpgradeManifest.RelationFiles(layout, old.MajorVersion));
+        await reusable.AwaitNextTimestampAsync(cancellation);
+        // One syncfs() is faster than the fsync() of every file.
+        bool syncsAtOnce = to >= 15;
+        await RunAsync(
+            ["--old-datadir", layout.Data, "--old-options", $"{options} {UpgradeServers.QuietOptions(old.MajorVersion)}",
+            "--username", DurableFile.ReadOrNull(InstallUserFile) ?? Old.Superuser.Username, .. syncsAtOnce ? new[] { "--no-sync" } : []],
+            new() { ["PGOPTIONS"] = SessionOptions.OfSuperuser(old.MajorVersion) }, isCheck: false, cancellation);
+        if (syncsAtOnce) layout.SyncStaged();
         // pg_upgrade copies logical slots only from version 17 on. A slot that is created after the start would miss the first changes.
         foreach (PermanentSlot slot in slots.Where(slot =>
             slot.IsLogical && old.MajorVersion < 17 && Directory.Exists(Path.Combine(layout.Data, "pg_replslot", slot.Name))))
@@ -72,21 +83,22 @@ public sealed class PgUpgrade
         }
         ControlData made = await ReadControlAsync(New, cancellation);
         if (made.State != ClusterRunState.ShutDown) throw new IOException("the new cluster was not shut down cleanly");
-        UpgradeManifest.Write(layout, old.MajorVersion, made, cancellation);
+        UpgradeManifest.Write(layout, reusable, made, cancellation);
         return made;
     }
 
     /// <summary>Creates the empty new cluster with the properties of the old one.</summary>
     internal async Task InitializeAsync(ControlData old, OldCluster cluster, CancellationToken cancellation)
     {
-        List<string> arguments = ["--pgdata", layout.Staged, "--username", Old.Superuser.Username, "--auth=trust", "--locale=C",
+        DeleteStaged(layout, major: null);
+        DurableFile.Write(InstallUserFile, cluster.InstallUser);
+        List<string> arguments = ["--pgdata", layout.Staged, "--username", cluster.InstallUser, "--auth=trust", "--locale=C", "--no-sync",
             $"--encoding={cluster.Encoding}", $"--lc-collate={cluster.Collate}", $"--lc-ctype={cluster.Ctype}", $"--wal-segsize={old.WalSegmentSizeBytes >> 20}"];
         if (old.DataChecksums) arguments.Add("--data-checksums");
         else if (to >= 18) arguments.Add("--no-data-checksums");
         if (File.GetUnixFileMode(layout.Data).HasFlag(UnixFileMode.GroupRead)) arguments.Add("--allow-group-access");
         // A standby only tries its settings in this cluster.
-        if (cluster.IsStandby) arguments.Add("--no-sync");
-        else if (layout.StagedWal is { } wal) arguments.Add($"--waldir={wal}");
+        if (!cluster.IsStandby && layout.StagedWal is { } wal) arguments.Add($"--waldir={wal}");
         ToolResult result = await Tool.RunAsync(Spec("initdb", arguments), cancellation: cancellation);
         if (!result.IsSuccess) throw new IOException($"initdb of PostgreSQL {to} failed: {result.Describe()}");
 
@@ -103,7 +115,7 @@ public sealed class PgUpgrade
     /// Runs <c>pg_upgrade --check</c> against the running primary. pg_upgrade tries to start and stop a server in the old directory, and
     /// takes the address from postmaster.pid. So it gets a stand-in directory, whose postmaster.pid has the agent's own way in.
     /// </summary>
-    internal async Task CheckAsync(CancellationToken cancellation)
+    internal async Task CheckAsync(string installUser, CancellationToken cancellation)
     {
         string standIn = Path.Combine(layout.Work, "check");
         foreach (string directory in "base global pg_multixact pg_subtrans pg_tblspc pg_twophase pg_wal pg_xact".Split(' '))
@@ -111,9 +123,18 @@ public sealed class PgUpgrade
         foreach (string file in new[] { "PG_VERSION", "global/pg_control" }) File.Copy(Path.Combine(layout.Data, file), Path.Combine(standIn, file));
         PostgresAddress address = LocalServer.RunningAddress(Old, Old.Superuser);
         File.WriteAllText(Path.Combine(standIn, PostmasterPidFile.FileName), $"{int.MaxValue}\n{standIn}\n1\n{address.Port}\n{address.Host}\n");
-        using var login = new ToolLogin(Old);
-        await RunAsync(["--check", "--old-datadir", standIn, $"--old-port={address.Port}", $"--new-port={(address.Port == 50432 ? 50433 : 50432)}"],
-            login.Environment, isCheck: true, cancellation);
+        using var login = new ToolLogin(Old, installUser);
+        try
+        {
+            await RunAsync(["--check", "--old-datadir", standIn, "--username", Old.Superuser.Username, $"--old-port={address.Port}",
+                $"--new-port={(address.Port == 50432 ? 50433 : 50432)}"], login.Environment, isCheck: true, cancellation);
+        }
+        catch (IOException) when (installUser != Old.Superuser.Username && File.Exists(Path.Combine(layout.Staged, "postmaster.opts")))
+        {
+            // pg_upgrade starts the new server only after the old cluster has passed every check. The agent's role cannot log in
+            // there, because pg_upgrade allows no second role. The agent's own checks and the rehearsal cover the new cluster.
+            File.Delete(Path.Combine(Old.StateDirectory, "pg_upgrade.log"));
+        }
     }
 
     /// <summary>Runs one statement in the staged cluster in single-user mode, and returns the server's log.</summary>
@@ -139,9 +160,9 @@ public sealed class PgUpgrade
     internal static void DeleteStaged(UpgradeLayout layout, int? major)
     {
         foreach (string directory in layout.Tablespaces.SelectMany(tablespace => major is { } to ? UpgradeLayout.VersionsIn(tablespace.Location, to) : []))
-            UpgradeLayout.Delete(directory);
-        UpgradeLayout.Delete(layout.StagedWal);
-        UpgradeLayout.Delete(layout.Staged);
+            layout.Delete(directory);
+        layout.Delete(layout.StagedWal);
+        layout.Delete(layout.Staged);
     }
 
     internal static async Task<ControlData> ReadControlAsync(PostgresSettings settings, CancellationToken cancellation)
@@ -158,14 +179,15 @@ public sealed class PgUpgrade
         {
             ChildSpec spec = Spec("pg_upgrade",
                 [.. arguments, "--link", "--old-bindir", layout.BinDir, "--new-bindir", New.BinDir, "--new-datadir", layout.Staged,
-                "--username", Old.Superuser.Username, "--socketdir", sockets.FullName, $"--jobs={Math.Min(Environment.ProcessorCount, 8)}"]);
+                "--new-options", UpgradeServers.QuietOptions(to), "--socketdir", sockets.FullName, $"--jobs={Jobs}"]);
+            var servers = new UpgradeServers(layout.Data, layout.Staged);
             ToolResult result = await Tool.RunAsync(spec with
             {
-                Environment = spec.Environment.Concat(environment).Append(new("PGOPTIONS", SessionOptions.Of(layout.Data))).ToDictionary(),
+                Environment = spec.Environment.Concat(environment).ToDictionary(),
                 WritesTo = isCheck ? layout.Staged : Old.DataDir,
-                Progress = isCheck ? spec.Progress : new("pg_upgrade", Old.CheckpointLimit) { HasAdvanced = () => AreServersWorking() ? true : null },
+                Progress = isCheck ? spec.Progress : new("pg_upgrade", Old.CheckpointLimit) { HasAdvanced = () => servers.AreWorking() ? true : null },
                 // A crash of the old server would empty its unlogged tables.
-                BeforeKill = () => Task.WhenAll(StopAsync(layout.Staged), isCheck ? Task.CompletedTask : StopAsync(layout.Data)),
+                BeforeKill = () => Task.WhenAll(UpgradeServers.StopAsync(layout.Staged), isCheck ? Task.CompletedTask : UpgradeServers.StopAsync(layout.Data)),
             }, cancellation: cancellation);
             cancellation.ThrowIfCancellationRequested();
             if (!result.IsSuccess) throw new IOException($"pg_upgrade{(isCheck ? " --check" : "")} failed: {Explain(result, isCheck)}");
@@ -175,10 +197,6 @@ public sealed class PgUpgrade
             sockets.Delete(recursive: true);
         }
     }
-
-    /// <summary>pg_upgrade is idle while one of its servers runs a long statement, and the servers are not its descendants.</summary>
-    private bool AreServersWorking() => new[] { layout.Data, layout.Staged }.Select(PostmasterPidFile.Read).OfType<PostmasterPidFile>()
-        .Any(file => servers.GetOrAdd(file.Pid, static pid => new(pid, isServer: true)).HasAdvanced());
 
     /// <summary>Keeps the reports of pg_upgrade, which go with the working directory, and summarizes them.</summary>
     private string Explain(ToolResult result, bool isCheck)
@@ -204,7 +222,8 @@ public sealed class PgUpgrade
         return $"{(result.Exit is { Code: not null } ? text : result.Error ?? result.Exit.ToString())} (see {log})";
     }
 
-    private ChildSpec Spec(string program, IReadOnlyList<string> arguments) => new()
+    /// <summary>A program of the new version, in the working directory.</summary>
+    internal ChildSpec Spec(string program, IReadOnlyList<string> arguments) => new()
     {
         File = New.Binary(program),
         Arguments = arguments,
@@ -220,16 +239,5 @@ public sealed class PgUpgrade
         if (File.Exists(control) || !File.Exists(control + ".old")) return;
         File.Move(control + ".old", control);
         DurableFile.FsyncDirectory(Path.GetDirectoryName(control)!);
-    }
-
-    /// <summary>Gives a server that pg_upgrade has left behind a fast shutdown.</summary>
-    private static async Task StopAsync(string dataDir)
-    {
-        for (long end = BootClock.NowMs + (long)StopLimit.TotalMilliseconds; BootClock.NowMs < end; await Task.Delay(StopPoll))
-        {
-            InstanceProcess[] found = [.. InstanceProcesses.Scan(dataDir).All.Where(static process => process.IsServer)];
-            if (PostmasterPidFile.Read(dataDir) is not { } file || found.All(server => server.Pid != file.Pid)) return;
-            if (file.State != PostmasterState.Stopping) Libc.Kill(file.Pid, Libc.SigInt);
-        }
     }
 }

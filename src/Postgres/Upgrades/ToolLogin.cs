@@ -8,13 +8,17 @@ internal sealed class ToolLogin : IDisposable
 {
     private readonly string passFile;
 
-    public ToolLogin(PostgresSettings settings)
+    /// <param name="settings">The instance.</param>
+    /// <param name="role">The role that the sessions assume, or null.</param>
+    public ToolLogin(PostgresSettings settings, string? role = null)
     {
         passFile = Path.Combine(settings.StateDirectory, "upgrade-pgpass");
         PassFile.Write(passFile, [new(LocalServer.RunningAddress(settings, settings.Superuser), settings.Superuser)]);
         Environment = settings.Superuser.Options.Where(static option => option.Key.StartsWith("ssl", StringComparison.Ordinal))
             .ToDictionary(static option => "PG" + option.Key.ToUpperInvariant(), static option => option.Value);
         Environment["PGPASSFILE"] = passFile;
+        Environment["PGOPTIONS"] = SessionOptions.OfSuperuser(settings.DataDir)
+            + (role is null || role == settings.Superuser.Username ? "" : $" -c role={LocalServer.Escape(role)}");
     }
 
     /// <summary>The variables of libpq.</summary>

@@ -3,12 +3,14 @@ using System.Globalization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Postgres.Upgrades;
 
-/// <summary>Checks a running member for a major upgrade. On the primary it leaves the empty new cluster in the working directory.</summary>
+/// <summary>Checks a running member for a major upgrade. Before the upgrade, the primary gets the empty new cluster in the working directory.</summary>
 /// <param name="layout">The member's directories.</param>
 /// <param name="from">The version in effect.</param>
 /// <param name="to">The new version.</param>
@@ -16,8 +18,20 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
 {
     private const string Marker = "patroni-raft-problem: ";
     private readonly List<string> problems = [], findings = [];
+    private string[] unused = [];
 
     private PostgresSettings Old => layout.Old;
+
+    private DebianClusters Debian => new(Old.ConfigDir?.TrimEnd('/'));
+
+    /// <summary>Whether the upgrade follows, so that the member must be made ready for it.</summary>
+    public required bool Prepares { get; init; }
+
+    /// <summary>Whether the primary rehearses the restore of its schema.</summary>
+    public required bool Rehearses { get; init; }
+
+    /// <summary>The agent's settings that can name a file, by key.</summary>
+    public required IReadOnlyList<KeyValuePair<string, string>> AgentSettings { get; init; }
 
     /// <summary>Checks the paths. Afterwards, everything at the working paths belongs to the upgrade.</summary>
     /// <exception cref="IOException">The member cannot be upgraded.</exception>
@@ -26,11 +40,12 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         (string data, string? config) = layout.PathsOf(from, to);
         string[] locations = [.. layout.Tablespaces.Select(static tablespace => tablespace.Location)];
         string?[] needed = [layout.Work, layout.StagedWal, data == layout.Data ? null : data, config == Old.ConfigDir?.TrimEnd('/') ? null : config];
-        foreach (string path in needed.OfType<string>().Where(static path => !UpgradeLayout.IsMissingOrEmpty(path))
+        unused = Debian.Unused(to, data, config);
+        foreach (string path in needed.OfType<string>().Except(unused).Where(static path => !UpgradeLayout.IsMissingOrEmpty(path))
             .Concat(locations.SelectMany(location => UpgradeLayout.VersionsIn(location, to))))
         {
             problems.Add($"the upgrade needs {path}, which is not empty. Move it away"
-                + (path == data ? $", or run 'pg_dropcluster --stop {to} {Path.GetFileName(data)}' if the package has created an unused cluster there" : ""));
+                + (path == data ? $", or run 'pg_dropcluster --stop {to} {Path.GetFileName(data)}' if you do not need the cluster there" : ""));
         }
         foreach (string directory in new[] { layout.Data, layout.Wal }.OfType<string>().Where(static directory => !UpgradeLayout.CanBeRenamed(directory)))
             problems.Add($"{directory} cannot be renamed. It must not be a mount point, and {Environment.UserName} must be able to write to its parent directory");
@@ -38,29 +53,40 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             problems.Add($"{inner} is inside the data directory, and would be deleted with it. Move it elsewhere");
         // pg_upgrade passes its paths through two shells.
         if (layout.Data.AsSpan().ContainsAny("\"'$`\\\n")) problems.Add($"pg_upgrade cannot handle the special characters in {layout.Data}");
+        CheckOldPackage(data, config);
+        foreach (string key in new PathCheck(layout, data != layout.Data).InData(AgentSettings))
+        {
+            if (data == layout.Data) findings.Add($"{key} names a file in the data directory, which a rollback or a clone does not keep. Move the file elsewhere");
+            else problems.Add($"{key} names a file that would move with {layout.Data}. Copy the file elsewhere, change the setting and run 'patroni-raft reload'");
+        }
         Conclude();
+        if (unused.Length > 0) findings.Add($"the cluster in {string.Join(" and ", unused)} has no tables, so it is stopped and gets the suffix .unused");
         findings.Add(data == layout.Data ? $"the data directory keeps the path {Old.DataDir}" : $"the data directory moves to {data}");
         if (config != Old.ConfigDir?.TrimEnd('/')) findings.Add($"the configuration is copied to {config}");
     }
 
     /// <summary>Runs the other checks, and returns the findings for the operator.</summary>
     /// <param name="binDir">The new programs, or null for the usual places.</param>
-    /// <param name="dynamic">The dynamic configuration.</param>
+    /// <param name="state">The cluster state.</param>
     /// <param name="cancellation">Ends the checks.</param>
     /// <exception cref="IOException">The member cannot be upgraded.</exception>
-    public async Task<string> RunAsync(string? binDir, DynamicConfiguration dynamic, CancellationToken cancellation)
+    public async Task<string> RunAsync(string? binDir, ClusterState state, CancellationToken cancellation)
     {
         PgUpgrade tool = await PgUpgrade.OfAsync(layout, from, to, binDir, cancellation);
-        string[] programs = [.. ServerBinaries.FindMissing(tool.New), .. "pg_upgrade pg_dump pg_restore psql vacuumdb".Split(' ').Select(tool.New.Binary)
-            .Where(static path => !File.Exists(path))];
+        string[] programs = [.. ServerBinaries.FindMissing(tool.New), .. "pg_upgrade pg_dump pg_dumpall pg_restore psql vacuumdb".Split(' ')
+            .Select(tool.New.Binary).Where(static path => !File.Exists(path))];
         if (programs.Length > 0) throw new IOException($"{string.Join(", ", programs)} not found. Install the server and the client of PostgreSQL {to}");
         ControlData control = await PgUpgrade.ReadControlAsync(Old, cancellation);
         OldCluster cluster = await OldCluster.ReadAsync(Old, cancellation);
-        if (cluster.InstallUser != Old.Superuser.Username)
-            problems.Add($"pg_upgrade must run as {cluster.InstallUser}, who created the cluster. Make that role postgresql.authentication.superuser");
+        InstanceInventory inventory = await UpgradeInventory.ReadAsync(Old, cancellation);
+        if (!cluster.InstallUserLogsIn)
+            problems.Add($"pg_upgrade must log in as {cluster.InstallUser}, who created the cluster. Give that role the LOGIN attribute for the upgrade");
+        if (!cluster.IsStandby) problems.AddRange(UpgradeInventory.Obstacles(inventory));
+        findings.AddRange(inventory.Items.Select(item => UpgradeInventory.Describe(item, from, cluster.IsStandby, state)).OfType<string>());
+        CheckNamedFiles(cluster);
         CheckArchive(cluster);
         CheckSpace(cluster, control);
-        await CheckParametersAsync(tool.New with { DataDir = Old.DataDir }, dynamic, cancellation);
+        await CheckParametersAsync(tool.New with { DataDir = Old.DataDir }, state.Settings, cancellation);
         Conclude();
 
         Directory.CreateDirectory(layout.Work, UpgradeLayout.OwnerOnly);
@@ -70,20 +96,55 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         Conclude();
         if (cluster.IsStandby && cluster.Settings.GetValueOrDefault(ServerConfiguration.ApplyDelay).Value is not (null or "0"))
             findings.Add("this standby replays with a delay, so it is cloned after the upgrade, and its delayed data is deleted by 'upgrade finish'");
-        if (cluster.IsStandby) UpgradeLayout.Delete(layout.Staged);
-        else
+        if (cluster.IsStandby) layout.Delete(layout.Staged);
+        else await CheckPrimaryAsync(tool, cluster, state.Settings, cancellation);
+        if (!Prepares) return string.Join('\n', findings);
+
+        // A service manager reacts to the stop by running its own stop command, which must end before the path is in use again.
+        await DebianClusters.SetAsideAsync(unused);
+        inventory.Save(UpgradeInventory.FileOf(Old));
+        if (!cluster.IsStandby)
         {
-            await tool.CheckAsync(cancellation);
-            DescribeSlots(cluster, dynamic);
-            if (from < EnforcedParameters.DoubledLocksMajor && to >= EnforcedParameters.DoubledLocksMajor
-                && dynamic.Postgresql.Parameters.TryGetValue(EnforcedParameters.MaxLocks, out string? locks))
-                findings.Add($"{EnforcedParameters.MaxLocks} is {locks}, and PostgreSQL {to} needs twice that value for the same number of locks");
-            double seconds = 4 + (0.3 * cluster.Databases) + (0.001 * cluster.Relations) + (0.0002 * cluster.LargeObjects);
-            findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
-                $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases} databases, "
-                + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
+            await tool.InitializeAsync(control, cluster, cancellation);
+            layout.SyncStaged();
         }
         return string.Join('\n', findings);
+    }
+
+    private async Task CheckPrimaryAsync(PgUpgrade tool, OldCluster cluster, DynamicConfiguration dynamic, CancellationToken cancellation)
+    {
+        findings.AddRange(cluster.Origins.Select(static origin => $"the replication origin {origin} and its position are lost"));
+        if (from < EnforcedParameters.DoubledLocksMajor && to >= EnforcedParameters.DoubledLocksMajor
+            && dynamic.Postgresql.Parameters.TryGetValue(EnforcedParameters.MaxLocks, out string? locks))
+            findings.Add($"{EnforcedParameters.MaxLocks} is {locks}, and PostgreSQL {to} needs twice that value for the same number of locks");
+        long beganMs = BootClock.NowMs;
+        await tool.CheckAsync(cluster.InstallUser, cancellation);
+        if (!Rehearses) return;
+        await new SchemaRehearsal(layout, tool, cluster, to).RunAsync(cancellation);
+        // The upgrade also starts and stops servers, links the files and sends the manifest. The figures come from bench/.
+        double seconds = 3 + ((BootClock.NowMs - beganMs) / 1000.0);
+        findings.Insert(0, string.Create(CultureInfo.InvariantCulture,
+            $"estimated write pause: {Math.Ceiling(seconds)} s for {cluster.Databases.Count} databases, "
+            + $"{cluster.Relations} relations and {cluster.LargeObjects} large objects"));
+    }
+
+    /// <summary>A configuration that stays in the old package's directory would let a purge of that package delete the new database.</summary>
+    private void CheckOldPackage(string data, string? config)
+    {
+        foreach (string cluster in Debian.Naming(data).Except(unused).Where(cluster => DebianClusters.VersionOf(cluster) != to && cluster != layout.Data))
+        {
+            if (cluster != config && cluster != Path.GetDirectoryName(Old.CustomConf) && DirectoryAccess.WhyNotWritten(cluster) is null) continue;
+            problems.Add($"{cluster} would still name the data, so removing the old package would delete the new database. Let {Environment.UserName} write to "
+                + $"{Path.GetDirectoryName(Path.GetDirectoryName(cluster))}, and move the files that postgresql.parameters, pg_hba or custom_conf name out of {cluster}");
+        }
+    }
+
+    private void CheckNamedFiles(OldCluster cluster)
+    {
+        bool moves = layout.PathsOf(from, to).Data != layout.Data;
+        var paths = new PathCheck(layout, moves);
+        problems.AddRange(cluster.Settings.Select(setting => paths.WhyLost(setting.Key, setting.Value.Value, setting.Value.File)).OfType<string>());
+        if (moves && !cluster.IsStandby) findings.AddRange(cluster.NamingData.Select(name => $"{name} names a file in {layout.Data}. Change the path afterwards"));
     }
 
     private void Conclude()
@@ -157,7 +218,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         if (Old.ConfigDir is { } config && layout.PathsOf(from, to).Config != config.TrimEnd('/')) new CarriedFiles(to).OfConfiguration(config, trial);
         if (Libc.Link(Path.Combine(layout.Data, "PG_VERSION"), Path.Combine(trial, "PG_VERSION")) != 0)
             problems.Add($"the file system of {layout.Data} does not support hard links: {Libc.Describe(Libc.LastError)}");
-        UpgradeLayout.Delete(trial);
+        layout.Delete(trial);
     }
 
     /// <summary>Has the new server load the libraries, and read pg_hba.conf and the control files of the extensions.</summary>
@@ -191,16 +252,5 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
             """, ["-c", $"hba_file={cluster.Settings["hba_file"].Value}"], cancellation);
         problems.AddRange(log.Split('\n').Select(static line => line.Split(Marker, 2)).Where(static parts => parts.Length == 2)
             .Select(static parts => parts[1]));
-    }
-
-    private void DescribeSlots(OldCluster cluster, DynamicConfiguration dynamic)
-    {
-        foreach (string slot in cluster.LogicalSlots)
-        {
-            findings.Add(from >= 17 ? $"the logical slot {slot} is copied if its consumer has read all changes when the primary stops; otherwise the upgrade rolls back"
-                : dynamic.PermanentSlots.Any(permanent => permanent.Name == slot)
-                    ? $"the logical slot {slot} is created again, and loses the changes that its consumer has not read"
-                : $"the logical slot {slot} is lost, because pg_upgrade copies logical slots only from PostgreSQL 17 on");
-        }
     }
 }

@@ -1,5 +1,5 @@
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Upgrades;
 
@@ -22,23 +22,7 @@ public static class UpgradeFollowUp
     /// <exception cref="IOException">It failed.</exception>
     public static async Task<string> AnalyzeAsync(PostgresSettings settings, int major, CancellationToken cancellation)
     {
-        PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
-        using (var login = new ToolLogin(settings))
-        {
-            login.Environment["PGOPTIONS"] = SessionOptions.OfSuperuser(major);
-            ToolResult result = await Tool.RunAsync(new()
-            {
-                File = settings.Binary("vacuumdb"),
-                // From version 18 on, pg_upgrade keeps most statistics, and the first stage would replace them with coarse ones.
-                Arguments = ["--all", "--analyze-in-stages", "--no-password", "--jobs=2", $"--host={address.Host}", $"--port={address.Port}",
-                    $"--username={settings.Superuser.Username}", .. major >= 18 ? new[] { "--missing-stats-only" } : []],
-                WorkingDirectory = "/",
-                Environment = login.Environment,
-            }, Timeout.InfiniteTimeSpan, cancellation: cancellation);
-            cancellation.ThrowIfCancellationRequested();
-            if (!result.IsSuccess) throw new IOException($"vacuumdb failed: {result.Describe()}");
-        }
-        List<string> findings = ["the planner statistics are rebuilt"];
+        List<string> findings = await PlannerStatistics.RebuildAsync(settings, major, cancellation);
         await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings,
             "SELECT quote_ident(name), installed_version, default_version FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1",
                 cancellation))
@@ -48,16 +32,18 @@ public static class UpgradeFollowUp
 
     /// <summary>Deletes the directories that the switch has set aside.</summary>
     /// <exception cref="IOException">One is in use again, or cannot be deleted.</exception>
-    public static void RemoveOld(UpgradeLayout layout, UpgradeRecord record, CancellationToken cancellation)
+    public static void RemoveOld(UpgradeLayout layout, UpgradeRecord record, int major, CancellationToken cancellation)
     {
-        string?[] used = [layout.Data, layout.Wal, layout.Old.ConfigDir, layout.Old.StateDirectory,
-            .. layout.Tablespaces.Select(static tablespace => tablespace.Location)];
-        foreach (string directory in record.OldDirectories)
+        new DebianClusters(layout.Old.ConfigDir?.TrimEnd('/')).Disown(layout.Data);
+        // Earlier releases recorded directories in tablespaces, which a rollback fills again.
+        foreach (string directory in record.OldDirectories.Where(path => !Path.GetFileName(path).StartsWith($"PG_{major}_", StringComparison.Ordinal)))
         {
             cancellation.ThrowIfCancellationRequested();
-            if (used.Any(path => (path + "/").StartsWith(directory + "/", StringComparison.Ordinal)) || !InstanceProcesses.Scan(directory).All.IsEmpty)
+            if (!InstanceProcesses.Scan(directory).All.IsEmpty)
                 throw new IOException($"{directory} is in use, and was not deleted; stop the server that runs in it");
-            UpgradeLayout.Delete(directory);
+            if (LiveData.Contains(directory, layout.Old.EffectiveConfigDir) || LiveData.Contains(directory, layout.Old.StateDirectory)
+                || !LiveData.TryDelete(directory, layout.Data))
+                throw new IOException($"{directory} was not deleted, because a setting or a symbolic link of {layout.Data} leads into it; move those files out");
         }
     }
 }

@@ -67,7 +67,8 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
             && !mentions.Contains(path, StringComparison.Ordinal) && DirectoryAccess.WhyNotWritten(Path.GetDirectoryName(next)!) is null;
 
         if (config is not null && !CanMove(config, settings)) settings += UserFileTrial.Read(new UserFiles(Old).Present);
-        bool dataMoves = Data == Path.TrimEndingDirectorySeparator(Old.DataDir) && CanMove(Data, settings) && AreOnOneMount(Data, Versioned(Data, from, to));
+        bool dataMoves = Data == Path.TrimEndingDirectorySeparator(Old.DataDir) && CanMove(Data, settings) && AreOnOneMount(Data, Versioned(Data, from, to))
+            && !Mention(Data).IsMatch(string.Join('\n', Commands));
         return (dataMoves ? Versioned(Data, from, to) : Data, config is not null && CanMove(config, settings) ? Versioned(config, from, to) : config);
     }
 
@@ -84,11 +85,32 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
     /// <summary>The directories that a major version has in a tablespace.</summary>
     internal static string[] VersionsIn(string location, int major) => Directory.Exists(location) ? Directory.GetDirectories(location, $"PG_{major}_*") : [];
 
-    /// <summary>Deletes a directory with its content. Symbolic links are not followed.</summary>
-    internal static void Delete(string? directory)
+    /// <summary>Deletes a directory, unless it is part of the data in use.</summary>
+    internal void Delete(string? directory) => LiveData.TryDelete(directory, Data);
+
+    /// <summary>Makes the staged cluster durable.</summary>
+    internal void SyncStaged()
     {
-        if (Directory.Exists(directory)) Directory.Delete(directory, recursive: true);
+        foreach (string place in Tablespaces.Select(static tablespace => tablespace.Location).Append(StagedWal).Append(Staged).OfType<string>())
+            DurableFile.SyncFileSystem(place);
     }
+
+    /// <summary>The wanted path, with a number if that path exists.</summary>
+    internal static string FreePath(string wanted)
+    {
+        string path = wanted;
+        for (int number = 2; Path.Exists(path); number++) path = $"{wanted}-{number}";
+        return path;
+    }
+
+    /// <summary>Finds a directory, or a path below it, in a command or a setting.</summary>
+    internal static Regex Mention(string directory) => new($@"(?<![\w/.-]){Regex.Escape(directory)}(?![\w.-])");
+
+    private IEnumerable<string?> Commands =>
+    [
+        Old.PrePromote, Old.BeforeStop, Old.Callbacks.OnStart, Old.Callbacks.OnStop, Old.Callbacks.OnRestart, Old.Callbacks.OnReload, Old.Callbacks.OnRoleChange,
+        .. Old.CreateReplicaMethods.SelectMany(static method => method.Options.Select(static option => option.Value).Append(method.Command)),
+    ];
 
     private static bool AreOnOneMount(string one, string other)
     {

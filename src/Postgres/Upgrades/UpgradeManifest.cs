@@ -10,21 +10,29 @@ namespace Patroni.Raft.Postgres.Upgrades;
 
 /// <summary>
 /// Describes the result of <c>pg_upgrade --link</c>, so that a standby can build the same directory from its own files. A file that
-/// pg_upgrade has linked is named with its old path. Every other file is included. The SHA-256 of all that ends the manifest.
+/// pg_upgrade has linked is named with its old path, unless it has changed. Every other file is included.
+/// The SHA-256 of all that ends the manifest.
 /// </summary>
 public static partial class UpgradeManifest
 {
     private const int PageBytes = 8192, PageHeaderBytes = 24;
 
+    /// <summary>Clients wait for the manifest. If more bytes of linked files have changed, the standbys are cloned instead.</summary>
+    private const long MostChangedBytes = 256 << 20;
+
+    /// <summary>The used length of a changed file that is not included. No file of a standby matches it.</summary>
+    private const long Unusable = -1;
+
     private enum Entry : byte { End, Directory, Tablespace, Content, Link }
 
-    /// <summary>Writes the manifest of the staged directory.</summary>
-    internal static void Write(UpgradeLayout layout, int from, ControlData control, CancellationToken cancellation)
-    {
-        Dictionary<FileIdentity, string> old = [];
-        foreach ((string path, Entry kind) in Walk(layout.Data, "base", from).Concat(Walk(layout.Data, "pg_tblspc", from)))
-            if (kind == Entry.Content) old[Identify(Path.Combine(layout.Data, path))] = path;
+    /// <summary>The files of the old cluster that pg_upgrade may link.</summary>
+    internal static IEnumerable<string> RelationFiles(UpgradeLayout layout, int from) => Walk(layout.Data, "base", from)
+        .Concat(Walk(layout.Data, "pg_tblspc", from)).Where(static entry => entry.Kind == Entry.Content).Select(static entry => entry.Path);
 
+    /// <summary>Writes the manifest of the staged directory.</summary>
+    internal static void Write(UpgradeLayout layout, ReusableFiles reusable, ControlData control, CancellationToken cancellation)
+    {
+        long changedBytes = 0;
         using var file = new FileStream(layout.ManifestFile, FileMode.Create, FileAccess.ReadWrite, FileShare.Read, 1 << 20);
         using var writer = new BinaryWriter(file, Encoding.UTF8, leaveOpen: true);
         writer.Write(control.SystemIdentifier);
@@ -36,11 +44,12 @@ public static partial class UpgradeManifest
             if (kind != Entry.Content) Begin(kind, path);
             // A standby has only the initialization fork of an unlogged relation.
             else if (Relation().Match(full) is { Success: true } relation && File.Exists(relation.Groups[1].Value + "_init")) continue;
-            else if (old.TryGetValue(Identify(full), out string? source))
+            else if (new FileInfo(full) is var linked && reusable.Find(linked) is (string source, bool hasChanged)
+                && (!hasChanged || (changedBytes += linked.Length) > MostChangedBytes))
             {
                 Begin(Entry.Link, path);
                 writer.Write(source);
-                writer.Write(IsMap(path) ? 0 : UsedLength(full));
+                writer.Write(hasChanged ? Unusable : IsMap(path) ? 0 : UsedLength(full));
             }
             else WriteContent(path, full, long.MaxValue);
         }
@@ -120,9 +129,7 @@ public static partial class UpgradeManifest
                     break;
             }
         }
-        foreach (string place in layout.Tablespaces.Select(static tablespace => tablespace.Location).Append(layout.StagedWal).Append(layout.Staged)
-            .OfType<string>())
-            DurableFile.SyncFileSystem(place);
+        layout.SyncStaged();
     }
 
     /// <summary>
@@ -142,6 +149,7 @@ public static partial class UpgradeManifest
 
     private static void Link(string source, string target, long usedLength)
     {
+        if (usedLength == Unusable) throw new IOException($"the primary's copy of {source} changed after the shutdown checkpoint");
         // A standby keeps its own free space map and visibility map, and may lack a segment that has no rows yet.
         if (!File.Exists(source) && usedLength == 0 && (IsMap(source) || Path.HasExtension(source))) return;
         if (!IsMap(source) && UsedLength(source) is var own && own != usedLength)
@@ -177,8 +185,6 @@ public static partial class UpgradeManifest
             write(buffer, 0, count);
         }
     }
-
-    private static FileIdentity Identify(string path) => Libc.Identify(path) ?? throw new IOException($"cannot access {path}: {Libc.Describe(Libc.LastError)}");
 
     private static bool IsMap(string path) => Relation().Match(path).Groups[2].Success;
 

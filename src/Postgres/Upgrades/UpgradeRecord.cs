@@ -49,10 +49,13 @@ public sealed record UpgradeRecord
     /// <summary>While switching: the steps, all of which can be repeated.</summary>
     public ImmutableArray<DirectoryStep> Steps { get; init; } = [];
 
+    /// <summary>While switching: the old version's directories in tablespaces, whose tables the new version has linked.</summary>
+    public ImmutableArray<string>? Unlinked { get; init; }
+
     /// <summary>While switching: the record that holds after the steps.</summary>
     public UpgradeRecord? Next { get; init; }
 
-    /// <summary>The directories that were set aside. Nothing else is ever deleted.</summary>
+    /// <summary>The directories that were set aside, and that the finish deletes.</summary>
     public ImmutableArray<string> OldDirectories { get; init; } = [];
 
     /// <summary>The change of version that <c>postgresql.post_upgrade</c> has not confirmed yet, or null.</summary>
@@ -90,7 +93,8 @@ public sealed record UpgradeRecord
     };
 
     /// <summary>The record without a working directory.</summary>
-    public UpgradeRecord WithoutWork() => this with { Stage = UpgradeStage.None, To = 0, NewSystem = 0, NewCheckpoint = 0, Steps = [], Next = null };
+    public UpgradeRecord WithoutWork() =>
+        this with { Stage = UpgradeStage.None, To = 0, NewSystem = 0, NewCheckpoint = 0, Steps = [], Unlinked = null, Next = null };
 
     private static string CopyOf(string configuredDataDir) => Path.TrimEndingDirectorySeparator(configuredDataDir) + ".upgraded";
 

@@ -9,7 +9,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.Postgres.Upgrades;
 
 /// <summary>
-/// Moves a stopped member to the major version in effect. It sets the other version's directories aside, and deletes none of them.
+/// Moves a stopped member to the major version in effect. It sets the other version's directories aside, and deletes only hard links.
 /// The member continues with the result of pg_upgrade, with files that it links by the manifest, or with an empty directory for a clone.
 /// </summary>
 /// <param name="layout">The member's directories.</param>
@@ -19,7 +19,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
 {
     private readonly MajorUpgrade upgrade = state.Upgrade!;
     private readonly List<DirectoryStep> steps = [];
-    private readonly List<string> setAside = [];
+    private readonly List<string> setAside = [], unlinked = [];
 
     private PostgresSettings Old => layout.Old;
 
@@ -31,6 +31,8 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         int to = upgrade.Major, from = upgrade.IsRolledBack ? upgrade.To : upgrade.From;
         string binDir = await layout.FindProgramsAsync(from, to, upgrade.IsRolledBack ? record.FormerBinDir : upgrade.BinDir, cancellation);
         (string data, string? config) = layout.PathsOf(from, to);
+        if (!IsCurrent(data) && new DebianClusters(Old.ConfigDir?.TrimEnd('/')).Unused(to, data, config) is var unused && !unused.Contains(layout.Data))
+            await DebianClusters.SetAsideAsync(unused);
         if (!UpgradeLayout.IsMissingOrEmpty(data) && !IsCurrent(data)) (data, config) = (layout.Data, Old.ConfigDir?.TrimEnd('/'));
         bool isThere = IsCurrent(data), hasOld = !UpgradeLayout.IsMissingOrEmpty(layout.Data) && !IsCurrent(layout.Data);
         // pg_upgrade has renamed the control file of the converted primary.
@@ -62,11 +64,11 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
             Id = upgrade.Id,
             System = state.SystemIdentifier,
             FormerBinDir = layout.BinDir,
-            OldDirectories = record.OldDirectories.AddRange(setAside),
+            OldDirectories = [.. record.OldDirectories.Except(steps.Select(static step => step.From)), .. setAside],
             AwaitedHook = Old.PostUpgrade is null ? null : new(from, to, Old.DataDir),
         };
         string source = doubt is not null ? $"cloned, because {doubt}" : isThere || record.Stage == UpgradeStage.Converted ? "" : "upgraded from its own files";
-        return (record with { Id = upgrade.Id, Stage = UpgradeStage.Switching, Steps = [.. steps], Next = next }, source);
+        return (record with { Id = upgrade.Id, Stage = UpgradeStage.Switching, Steps = [.. steps], Unlinked = [.. unlinked], Next = next }, source);
     }
 
     /// <summary>Carries out the planned steps, also after an interruption, and returns the record to store.</summary>
@@ -93,8 +95,18 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
             }
             DurableFile.FsyncDirectory(changed);
         }
-        UpgradeLayout.Delete(layout.Work);
-        return switching.Next!;
+        UpgradeRecord next = switching.Next!;
+        string data = next.Map(layout.Data);
+        foreach (string directory in (switching.Unlinked ?? []).Append(layout.Work)) LiveData.TryDelete(directory, data);
+        try
+        {
+            new DebianClusters(layout.Old.ConfigDir is { } config ? next.Map(config.TrimEnd('/')) : null).Disown(data);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Clients wait for the switch. The finish repeats this step, and reports its failure.
+        }
+        return next;
     }
 
     private bool IsCurrent(string directory) => DataDirectory.ReadSystemIdentifier(directory) == state.SystemIdentifier;
@@ -138,7 +150,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         string? old = Old.ConfigDir?.TrimEnd('/');
         if (old is null || config is null || config == old) return config;
         // The next upgrade needs this path. The directory is never deleted, because the operator may have added files.
-        if (upgrade.IsRolledBack && Directory.Exists(old)) steps.Add(new(old, FreePath($"{old}.rolled-back")));
+        if (upgrade.IsRolledBack && Directory.Exists(old)) steps.Add(new(old, UpgradeLayout.FreePath($"{old}.rolled-back")));
         if (!UpgradeLayout.IsMissingOrEmpty(config) || !Directory.Exists(old)) return config;
         files.OfConfiguration(old, config + ".upgrade");
         Rename(config + ".upgrade", config, isVacated: false);
@@ -164,14 +176,18 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         }
         foreach ((string name, string location) in layout.Tablespaces)
         {
-            string[] versions = UpgradeLayout.VersionsIn(location, major);
-            // pg_basebackup needs an empty location.
-            if (versions.Length == 0 || !UpgradeLayout.CanBeRenamed(location))
+            // Earlier releases left the other version's directory in place.
+            string[] versions = [.. UpgradeLayout.VersionsIn(location, major),
+                .. isLinked ? [] : UpgradeLayout.VersionsIn(location, upgrade.Major).Intersect(record.OldDirectories)];
+            if (versions.Length == 0) continue;
+            bool canLeave = UpgradeLayout.CanBeRenamed(location);
+            if (isLinked && !canLeave)
             {
-                setAside.AddRange(versions);
+                // pg_rewind overwrites every file in a location, and would change the tables through these hard links.
+                unlinked.AddRange(versions);
                 continue;
             }
-            string place = Aside(location, major);
+            string place = Aside(canLeave ? location : Path.Combine(location, OccupiedTablespaces.Prefix), major);
             steps.AddRange(versions.Select(version => new DirectoryStep(version, Path.Combine(place, Path.GetFileName(version)))));
             steps.Add(new(Path.Combine(aside, "pg_tblspc", name), place, IsLink: true));
         }
@@ -179,14 +195,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
 
     private string Aside(string directory, int major)
     {
-        setAside.Add(FreePath($"{directory}.old-{major}"));
+        setAside.Add(UpgradeLayout.FreePath($"{directory}.old-{major}"));
         return setAside[^1];
-    }
-
-    private static string FreePath(string wanted)
-    {
-        string path = wanted;
-        for (int number = 2; Path.Exists(path); number++) path = $"{wanted}-{number}";
-        return path;
     }
 }

@@ -57,15 +57,25 @@ internal static class UpgradeProgress
         UpgradeOutcome? FailureOf(UpgradeJob work) => own.Outcomes.GetValueOrDefault(new(work, upgrade.Id)) is { Succeeded: false } failed ? failed : null;
         if (task.Kind == TaskKind.Analyze && OfJob(own, new(UpgradeJob.Analyze, upgrade.Id)) is { Item1: not TaskState.Done } analysis) return analysis;
         if ((FailureOf(UpgradeJob.Hook) ?? FailureOf(UpgradeJob.RemoveOld)) is { } failure) return Failed($"{failure.Text}. The agent keeps trying");
+        if (!HasArrived(view) || view.IsBusy || own.Running is not null || (upgrade.IsFinished && own.HasOldData)) return Pending;
+        if (Comparison(view) is not { } order) return (TaskState.Done, "", default);
+        if (own.Outcomes.GetValueOrDefault(order) is not { } compared) return Pending;
+        string work = own.Outcomes.GetValueOrDefault(new(task.Kind == TaskKind.Analyze ? UpgradeJob.Analyze : UpgradeJob.Switch, upgrade.Id))?.Text ?? "";
+        return (TaskState.Done, $"{work}\n{compared.Text}".Trim(), default);
+    }
+
+    /// <summary>The comparison of a member that has changed its version in this operation, or null. The finish changes only the reserve.</summary>
+    public static UpgradeOrder? Comparison(NodeView view) =>
+        view.State.Operation?.Step.TaskOf(view.Self) is { IsOpen: true, Kind: TaskKind.ChangeVersion or TaskKind.Analyze } task && HasArrived(view)
+        && view.State.Upgrade is { } upgrade && (!upgrade.IsFinished || (upgrade.Reserve == view.Self && !upgrade.IsRolledBack))
+            ? new(UpgradeJob.Compare, task.Index)
+            : null;
+
+    private static bool HasArrived(NodeView view)
+    {
         bool runs = view.Server is PrimaryServer or StandbyServer { IsStreaming: true } or StandbyServer { AppliesLate: true }
             || (view.Server is StandbyServer && view.Traits.NoStream);
-        // The finish changes the version only of the reserve.
-        bool isNews = !upgrade.IsFinished || (upgrade.Reserve == view.Self && !upgrade.IsRolledBack);
-        UpgradeJob job = task.Kind == TaskKind.Analyze ? UpgradeJob.Analyze : UpgradeJob.Switch;
-        return !runs || view.IsBusy || own.Running is not null || own.IsBehind(view.State, view.Data) || own.AwaitsHook
-            || (upgrade.IsFinished && own.HasOldData)
-            ? Pending
-            : (TaskState.Done, isNews ? own.Outcomes.GetValueOrDefault(new(job, upgrade.Id))?.Text ?? "" : "", default);
+        return runs && !view.Observed.Upgrade.IsBehind(view.State, view.Data) && !view.Observed.Upgrade.AwaitsHook;
     }
 
     private static (TaskState, string, TaskResult) OfJob(UpgradeObservation own, UpgradeOrder order) =>

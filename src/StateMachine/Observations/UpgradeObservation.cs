@@ -43,6 +43,8 @@ public enum UpgradeJob
     RemoveOld,
     /// <summary>Check again that the reserve has its data and the old programs. The order names the task instead of the operation.</summary>
     Confirm,
+    /// <summary>Compare the server with its inventory from before the upgrade. The order names the task instead of the operation.</summary>
+    Compare,
 }
 
 /// <summary>A job for an upgrade.</summary>

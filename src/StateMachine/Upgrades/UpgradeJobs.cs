@@ -39,7 +39,8 @@ internal static class UpgradeJobs
         if (own.Running?.Job == UpgradeJob.Analyze && task == TaskKind.Analyze) return own.Running;
         return (own.AwaitsHook && MayRunHook(view) ? UntilDone(UpgradeJob.Hook, upgrade) : null)
             ?? (task == TaskKind.Analyze && view.Server is PrimaryServer ? Once(UpgradeJob.Analyze, upgrade) : null)
-            ?? (own.HasOldData && state.Upgrade is { IsFinished: true } ? UntilDone(UpgradeJob.RemoveOld, upgrade) : null);
+            ?? (own.HasOldData && state.Upgrade is { IsFinished: true } ? UntilDone(UpgradeJob.RemoveOld, upgrade) : null)
+            ?? (UpgradeProgress.Comparison(view) is { } comparison ? Once(comparison.Job, comparison.Id) : null);
     }
 
     /// <summary>That the member keeps away from the WAL archive, or cannot delete files of an upgrade; otherwise null.</summary>

@@ -123,16 +123,9 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
     private static async Task<TestNode> FillAsync(TestCluster cluster, int major)
     {
         TestNode primary = await cluster.PrimaryAsync();
-        // The servers resolve this path to a directory of their own. The links then get the real paths.
-        foreach (TestNode node in cluster.Nodes)
-            Directory.CreateSymbolicLink(Path.Combine(node.DataDirectory, "space"), Directory.CreateDirectory(Path.Combine(node.Directory, "space")).FullName);
-        await primary.SqlAsync("CREATE TABLESPACE space LOCATION '/proc/self/cwd/space'");
-        await cluster.CaughtUpAsync();
+        await cluster.CreateTablespaceAsync(static node => Path.Combine(node.Directory, "space"));
         foreach (TestNode node in cluster.Nodes)
         {
-            string link = Directory.GetFileSystemEntries(Path.Combine(node.DataDirectory, "pg_tblspc")).Single();
-            await Shell.MustAsync("ln", ["-sfn", Path.Combine(node.Directory, "space"), link]);
-            File.Delete(Path.Combine(node.DataDirectory, "space"));
             await node.SqlAsync("ALTER SYSTEM SET temp_buffers = '9MB'");
             if (major < 17) await node.SqlAsync("ALTER SYSTEM SET trace_recovery_messages = 'notice'");
             await node.SqlAsync("SELECT pg_reload_conf()");

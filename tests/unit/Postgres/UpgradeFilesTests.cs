@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Observations;
 using Xunit;
@@ -102,6 +103,26 @@ public sealed class UpgradeFilesTests : IDisposable
         VersionSwitch.Complete(new() { Stage = UpgradeStage.Switching, Steps = [.. steps], Next = UpgradeRecord.None }, layout);
         Assert.Equal(["17", "15"], new[] { data, aside }.Select(static directory => File.ReadAllText(Path.Combine(directory, "PG_VERSION"))));
         Assert.Equal([data, aside], Directory.GetDirectories(root).Order(StringComparer.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("space/PG_15_1", false)]
+    [InlineData("space/PG_15_1/5", false)]
+    [InlineData("alias/PG_15_1", false)]
+    [InlineData("space", false)]
+    [InlineData("old", false)]
+    [InlineData("data", false)]
+    [InlineData("space/PG_17_2", true)]
+    [InlineData("data.old-17", true)]
+    public void Only_a_directory_outside_the_data_in_use_is_deleted(string directory, bool isDeleted)
+    {
+        File.WriteAllText(Path.Combine(Make("data"), "PG_VERSION"), "15\n");
+        Directory.CreateSymbolicLink(Path.Combine(Make("data/pg_tblspc"), "16384"), Make("space"));
+        Directory.CreateSymbolicLink(Path.Combine(root, "alias"), "space");
+        Directory.CreateSymbolicLink(Path.Combine(root, "data/pg_wal"), Make("old/wal"));
+        string path = Make(directory);
+
+        Assert.Equal((isDeleted, !isDeleted), (LiveData.TryDelete(path, Path.Combine(root, "data")), Directory.Exists(path)));
     }
 
     private string Make(string directory) => Directory.CreateDirectory(Path.Combine(root, directory)).FullName;

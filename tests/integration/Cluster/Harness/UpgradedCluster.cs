@@ -18,7 +18,7 @@ internal static class UpgradedCluster
             Directory.CreateSymbolicLink(cluster.Programs(major), await OtherPostgres.BinariesAsync(major));
         }
         cluster.Document["postgresql"]!["bin_dir"] = cluster.Programs(from);
-        foreach (TestNode node in cluster.Nodes) cluster.Section(node)["data_dir"] = node.DataDirectory = Path.Combine(node.Directory, dataDir);
+        foreach (TestNode node in cluster.DataNodes) cluster.Section(node)["data_dir"] = node.DataDirectory = Path.Combine(node.Directory, dataDir);
         cluster.WriteFile();
         return cluster;
     }
@@ -70,6 +70,21 @@ internal static class UpgradedCluster
         cluster.FindData();
         Assert.True(exitCode is null || printed.ExitCode == exitCode, printed.ToString());
         return printed;
+    }
+
+    /// <summary>Creates the tablespace <c>space</c>, at another location on each node.</summary>
+    public static async Task CreateTablespaceAsync(this TestCluster cluster, Func<TestNode, string> location)
+    {
+        // The servers resolve this path to a directory of their own. The links then get the real paths.
+        foreach (TestNode node in cluster.DataNodes)
+            Directory.CreateSymbolicLink(Path.Combine(node.DataDirectory, "space"), Directory.CreateDirectory(location(node)).FullName);
+        await (await cluster.PrimaryAsync()).SqlAsync("CREATE TABLESPACE space LOCATION '/proc/self/cwd/space'");
+        await cluster.CaughtUpAsync();
+        foreach (TestNode node in cluster.DataNodes)
+        {
+            await Shell.MustAsync("ln", ["-sfn", location(node), Directory.GetFileSystemEntries(Path.Combine(node.DataDirectory, "pg_tblspc")).Single()]);
+            File.Delete(Path.Combine(node.DataDirectory, "space"));
+        }
     }
 
     public static async Task<int?> MajorAsync(this TestNode node) =>

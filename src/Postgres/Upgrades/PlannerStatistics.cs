@@ -1,0 +1,70 @@
+using Npgsql;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>Rebuilds the planner statistics after a major upgrade. vacuumdb omits partitioned and foreign tables, and ends at its first error.</summary>
+internal static class PlannerStatistics
+{
+    /// <summary>A foreign server may never answer.</summary>
+    private static readonly TimeSpan ForeignLimit = TimeSpan.FromMinutes(5);
+
+    /// <summary>Returns the findings, which name each table that could not be analyzed.</summary>
+    public static async Task<List<string>> RebuildAsync(PostgresSettings settings, int major, CancellationToken cancellation)
+    {
+        string kinds = await RunVacuumdbAsync(settings, major, cancellation) ? "'p', 'f'" : "'p', 'f', 'r', 'm'";
+        List<string> findings = ["the planner statistics are rebuilt"];
+        // Before version 18, ANALYZE of a partitioned table includes all levels below it.
+        await foreach ((string database, List<string[]> tables) in OldCluster.QueryEachAsync(settings, $"""
+            SELECT format('%I.%I', nspname, relname), relkind::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+            WHERE c.oid >= 16384 AND relkind IN ({kinds}) AND relpersistence <> 't' AND (relkind <> 'p' OR NOT relispartition OR {major} >= 18)
+                AND (relkind IN ('r', 'm') OR NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid))
+            ORDER BY relkind = 'f', 1
+            """, cancellation))
+        {
+            foreach (string[] table in tables)
+            {
+                await using LocalServer server = LocalServer.Of(settings with { Database = database }, table[1] == "f" ? ForeignLimit : null);
+                if (await AnalyzeAsync(server, major >= 18 ? $"ONLY {table[0]}" : table[0], cancellation) is { } cause)
+                    findings.Add($"in the database {database}, {table[0]} was not fully analyzed ({cause}). Run ANALYZE on it to see the cause");
+            }
+        }
+        return findings;
+    }
+
+    /// <summary>Returns the code of the error or warning, or null. Its text can quote a row, and findings are public.</summary>
+    private static async Task<string?> AnalyzeAsync(LocalServer server, string table, CancellationToken cancellation)
+    {
+        await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+        string? warning = null;
+        connection.Notice += (_, said) => warning ??= said.Notice.InvariantSeverity == "WARNING" ? "warning" : null;
+        try
+        {
+            await using var command = new NpgsqlCommand($"SET client_min_messages = warning; ANALYZE {table}", connection);
+            await command.ExecuteNonQueryAsync(cancellation);
+            return warning;
+        }
+        catch (PostgresException error)
+        {
+            return error.SqlState == PostgresErrorCodes.UndefinedTable && error.Where is null ? null : $"SQLSTATE {error.SqlState}";
+        }
+    }
+
+    private static async Task<bool> RunVacuumdbAsync(PostgresSettings settings, int major, CancellationToken cancellation)
+    {
+        PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
+        using var login = new ToolLogin(settings);
+        ToolResult result = await Tool.RunAsync(new()
+        {
+            File = settings.Binary("vacuumdb"),
+            // From version 18 on, pg_upgrade keeps most statistics, and the first stage would replace them with coarse ones.
+            Arguments = ["--all", "--analyze-in-stages", "--no-password", "--jobs=2", $"--host={address.Host}", $"--port={address.Port}",
+                $"--username={settings.Superuser.Username}", .. major >= 18 ? new[] { "--missing-stats-only" } : []],
+            WorkingDirectory = "/",
+            Environment = login.Environment,
+        }, Timeout.InfiniteTimeSpan, cancellation: cancellation);
+        cancellation.ThrowIfCancellationRequested();
+        return result.IsSuccess;
+    }
+}

@@ -1,0 +1,107 @@
+using System.Text.RegularExpressions;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Upgrades;
+
+/// <summary>
+/// Copies the schema of the running primary into the staged cluster, with the commands that pg_upgrade uses (dump.c, pg_upgrade.c).
+/// <c>pg_upgrade --check</c> omits this step. Tablespaces are left out, so nothing is written beside the primary's files.
+/// </summary>
+internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade tool, OldCluster cluster, int to)
+{
+    private const int Port = 50432;
+    private readonly string dumps = Path.Combine(layout.Staged, "rehearsal");
+
+    /// <summary>Runs the rehearsal. The staged cluster is useless afterwards.</summary>
+    /// <exception cref="IOException">pg_upgrade would fail.</exception>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        Directory.CreateDirectory(dumps, UpgradeLayout.OwnerOnly);
+        await DumpAsync(cancellation);
+        // The path of a socket is limited to about 100 bytes.
+        DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
+        try
+        {
+            File.AppendAllLines(Path.Combine(layout.Staged, "postgresql.conf"), ["listen_addresses = ''", "fsync = off", "full_page_writes = off",
+                "logging_collector = off", $"unix_socket_directories = {PostgresqlConf.Quote(sockets.FullName)}"]);
+            await RunAsync("pg_ctl", ["start", "--wait", "--timeout=600", "-D", layout.Staged, "-l", Path.Combine(dumps, "server.log"),
+                "-o", $"-p {Port} -b {UpgradeServers.QuietOptions(to)}"], [], $"PostgreSQL {to} does not start for the rehearsal", cancellation);
+            await RestoreAsync(sockets.FullName, cancellation);
+        }
+        finally
+        {
+            await UpgradeServers.StopAsync(layout.Staged);
+            sockets.Delete(recursive: true);
+        }
+    }
+
+    private async Task DumpAsync(CancellationToken cancellation)
+    {
+        PostgresAddress address = LocalServer.RunningAddress(layout.Old, layout.Old.Superuser);
+        using var login = new ToolLogin(layout.Old, cluster.InstallUser);
+        string[] common = [$"--host={address.Host}", $"--port={address.Port}", $"--username={layout.Old.Superuser.Username}", "--no-password",
+            "--binary-upgrade", "--quote-all-identifiers", "--no-tablespaces", "--no-sync", "--lock-wait-timeout=60000"];
+        string[] content = to >= 18 ? ["--no-data", "--sequence-data", "--statistics"] : ["--schema-only"];
+        await RunAsync("pg_dumpall", [.. common, "--globals-only", $"--file={dumps}/globals"], login.Environment, "cannot dump the roles", cancellation);
+        await EachAsync(cluster.Databases, (database, stop) => RunAsync("pg_dump", [.. common, .. content, "--format=custom", $"--file={DumpOf(database)}",
+            $"--dbname=dbname={Conninfo.Quote(database)}"], login.Environment,
+            $"cannot dump the schema of the database {database}. Try again while no session changes or locks its tables", stop), cancellation);
+    }
+
+    private async Task RestoreAsync(string sockets, CancellationToken cancellation)
+    {
+        string[] common = [$"--host={sockets}", $"--port={Port}", $"--username={cluster.InstallUser}"];
+        Dictionary<string, string> session = new() { ["PGOPTIONS"] = SessionOptions.OfSuperuser(to) };
+        await RunAsync("psql", [.. common, "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=on", "--dbname=template1", "--output=/dev/null", $"--file={dumps}/globals"],
+            session, $"PostgreSQL {to} cannot restore the roles. Change the role, and run the check again", cancellation);
+        // The other restores connect to template1, which this one replaces.
+        await RestoreOneAsync("template1", cancellation);
+        await EachAsync(cluster.Databases.Except(["template1"]), RestoreOneAsync, cancellation);
+
+        Task RestoreOneAsync(string database, CancellationToken stop) => RunAsync("pg_restore",
+            [.. common, "--create", "--exit-on-error", "--no-tablespaces", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
+            .. database is "template1" or "postgres" ? new[] { "--clean" } : [],
+            .. to >= 17 ? new[] { $"--transaction-size={1000 / PgUpgrade.Jobs}" } : [], DumpOf(database)],
+            session, $"PostgreSQL {to} cannot restore the schema of the database {database}. Change or drop the object, and run the check again", stop);
+    }
+
+    private string DumpOf(string database) => Path.Combine(dumps, $"{cluster.Databases.IndexOf(database)}.dump");
+
+    private static Task EachAsync(IEnumerable<string> databases, Func<string, CancellationToken, Task> work, CancellationToken cancellation) =>
+        Parallel.ForEachAsync(databases, new ParallelOptions { MaxDegreeOfParallelism = PgUpgrade.Jobs, CancellationToken = cancellation },
+            (database, stop) => new(work(database, stop)));
+
+    private async Task RunAsync(string program, string[] arguments, Dictionary<string, string> environment, string failure, CancellationToken cancellation)
+    {
+        ChildSpec spec = tool.Spec(program, arguments);
+        var scratch = new UpgradeServers(layout.Staged);
+        ToolResult result = await Tool.RunAsync(spec with
+        {
+            Environment = spec.Environment.Concat(environment).ToDictionary(),
+            // The failure of a marked program would kill the programs that run beside it.
+            WritesTo = null,
+            Progress = spec.Progress! with { HasAdvanced = () => scratch.AreWorking() ? true : null },
+        }, cancellation: cancellation);
+        cancellation.ThrowIfCancellationRequested();
+        if (result.IsSuccess) return;
+        string log = Path.Combine(layout.Old.StateDirectory, "pg_upgrade.log");
+        DurableFile.Write(log, $"{result.Output}\n{DurableFile.Tail(Path.Combine(dumps, "server.log"), 1 << 16)}");
+        throw new IOException($"{failure}: {Summarize(result)} (see {log})");
+    }
+
+    /// <summary>The error and the name of the object. The statement can contain a password, and the result of an operation is public.</summary>
+    private static string Summarize(ToolResult result)
+    {
+        string[] lines = result.Output.Split('\n', StringSplitOptions.TrimEntries);
+        string? error = lines.FirstOrDefault(static line => line.Contains("error: ", StringComparison.OrdinalIgnoreCase));
+        string? hint = lines.FirstOrDefault(static line => line.StartsWith("HINT:", StringComparison.Ordinal));
+        string? statement = lines.Select(static line => Created().Match(line).Value).FirstOrDefault(static found => found.Length > 0);
+        return string.Join("; ", new[] { statement, error ?? result.Error ?? result.Exit.ToString(), hint }.OfType<string>());
+    }
+
+    [GeneratedRegex(@"\b(CREATE|ALTER) [A-Z ]+(""[^""]*""\.?)+")]
+    private static partial Regex Created();
+}
