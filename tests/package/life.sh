@@ -27,7 +27,7 @@ add_rows() { sql "$(primary_among "$@")" "INSERT INTO orders SELECT generate_ser
 has_no_differences() {
   on "$1" 'sudo patroni-raft doctor' >"$dir/doctor"
   # The adopted server keeps its cluster_name until its first restart.
-  ! grep -E '^warning +failover-settings .*compared with|^failed +postgres-unit' "$dir/doctor" | grep -v cluster_name
+  ! grep -E '^warning +failover-settings .*compared with|postgres-unit .*can stop' "$dir/doctor" | grep -v cluster_name
 }
 
 # are_intact MAJOR HOST...: writes more rows, and checks the version, the rows, the inventory and the indexes on each host.

@@ -100,7 +100,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         await machine.CreateRaftLogAsync(node, formsGroup: true);
         if (adoption is not null) await machine.User.DoAsync(() => adoption.CreateRolesAsync(node, cancellation));
         if (adoption is not null) await adoption.Units(machine.User).RetireAsync(terminal, cancellation);
-        if (adoption is not null && await machine.FindExistingAsync(plan.Postgres!.Port, cancellation) is { } adopted) await adopted.DisableAsync(cancellation);
+        if (adoption is not null && await machine.FindExistingAsync(plan.Postgres!.Port, cancellation) is { } adopted)
+            await adopted.DisableAsync(isAdopted: true, cancellation);
         draft.Commit(text);
         terminal.Output.WriteLine(adoption is null
             ? $"Creating {plan.Name} at {address}, with PostgreSQL {postgres!.Major} in {plan.Postgres!.DataDirectory}."

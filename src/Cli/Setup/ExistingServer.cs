@@ -47,14 +47,17 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
 
     /// <summary>Keeps the service manager from starting this server. Other servers of the machine are not affected.</summary>
     /// <exception cref="CliException">systemd refuses.</exception>
-    public async Task DisableAsync(CancellationToken cancellation)
+    public async Task DisableAsync(bool isAdopted, CancellationToken cancellation)
     {
         if (Unit is not null)
         {
             await MustAsync("systemctl", ["disable", Unit], cancellation);
             return;
         }
-        await File.WriteAllTextAsync(StartFile, AutomaticStart().Replace(DurableFile.TryRead(StartFile) ?? "auto\n", "manual"), cancellation);
+        // A major upgrade carries this file over, so "disabled" also keeps the unit of the next version from starting the server.
+        string text = isAdopted ? "# patroni-raft manages this server.\ndisabled\n"
+            : AutomaticStart().Replace(DurableFile.TryRead(StartFile) ?? "auto\n", "manual");
+        await File.WriteAllTextAsync(StartFile, text, cancellation);
         if (AgentService.HasSystemd) await MustAsync("systemctl", ["daemon-reload"], cancellation);
     }
 
@@ -65,7 +68,7 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
         if (Unit is not null) await MustAsync("systemctl", ["disable", "--now", Unit], cancellation);
         // pg_ctlcluster exits with 2 if the server is not running.
         else await MustAsync("pg_ctlcluster", [.. Debian!, "stop"], cancellation, alsoGood: 2);
-        if (Unit is null) await DisableAsync(cancellation);
+        if (Unit is null) await DisableAsync(isAdopted: false, cancellation);
     }
 
     public override string ToString() => Debian is [var version, var name] ? $"PostgreSQL cluster {version}/{name}" : $"service {Unit}";

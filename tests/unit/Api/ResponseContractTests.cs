@@ -43,8 +43,8 @@ public sealed class ResponseContractTests
                 Assert.True(schema.Evaluate(sent).IsValid, $"GET {path} does not match its schema: {text}");
             }
         }
-        // The key needs a real agent. Setup.QuickStartTests reads it with the same record.
-        Assert.Equal(["/raft/keys/{fingerprint}"], routes.Select(static route => route.Path).Except(served));
+        // These routes need a real agent. Setup.QuickStartTests reads them with the same records.
+        Assert.Equal(["/raft/inventory", "/raft/keys/{fingerprint}"], routes.Select(static route => route.Path).Except(served));
     }
 
     /// <summary>Some handlers read their keys one by one, to refuse a request in Patroni's order and words.</summary>
