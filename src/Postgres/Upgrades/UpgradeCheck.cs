@@ -134,8 +134,9 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         foreach (string cluster in Debian.Naming(data).Except(unused).Where(cluster => DebianClusters.VersionOf(cluster) != to && cluster != layout.Data))
         {
             if (cluster != config && cluster != Path.GetDirectoryName(Old.CustomConf) && DirectoryAccess.WhyNotWritten(cluster) is null) continue;
-            problems.Add($"{cluster} would still name the data, so removing the old package would delete the new database. Let {Environment.UserName} write to "
-                + $"{Path.GetDirectoryName(Path.GetDirectoryName(cluster))}, and move the files that postgresql.parameters, pg_hba or custom_conf name out of {cluster}");
+            problems.Add($"{cluster} would still name the data, so removing the old package would delete the new database. The agent moves a "
+                + $"config_dir only if its path has the version {from}, {Environment.UserName} can write there, and no parameter or custom_conf names it. "
+                + "Correct that, or move the directory to a path without a version and change those settings and postgresql.config_dir");
         }
     }
 

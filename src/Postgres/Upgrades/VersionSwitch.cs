@@ -33,7 +33,12 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
         (string data, string? config) = layout.PathsOf(from, to);
         if (!IsCurrent(data) && new DebianClusters(Old.ConfigDir?.TrimEnd('/')).Unused(to, data, config) is var unused && !unused.Contains(layout.Data))
             await DebianClusters.SetAsideAsync(unused);
-        if (!UpgradeLayout.IsMissingOrEmpty(data) && !IsCurrent(data)) (data, config) = (layout.Data, Old.ConfigDir?.TrimEnd('/'));
+        if (!UpgradeLayout.IsMissingOrEmpty(data) && !IsCurrent(data))
+        {
+            // The data keeps its path. The configuration still leaves the old package's directory, unless another cluster has its place.
+            data = layout.Data;
+            if (config is not null && !UpgradeLayout.IsMissingOrEmpty(config) && !record.Paths.ContainsKey(config)) config = Old.ConfigDir?.TrimEnd('/');
+        }
         bool isThere = IsCurrent(data), hasOld = !UpgradeLayout.IsMissingOrEmpty(layout.Data) && !IsCurrent(layout.Data);
         // pg_upgrade has renamed the control file of the converted primary.
         if (hasOld && record.Stage != UpgradeStage.Converted && DataDirectory.ReadSystemIdentifier(layout.Data) != upgrade.OtherSystem
