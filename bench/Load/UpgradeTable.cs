@@ -10,7 +10,8 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
 {
     private readonly List<Run> runs = [];
 
-    private sealed record Run((int Scale, int Relations) Size, long Bytes, double Estimate, double Bare, double Pause, double Streams, long Sent, bool HasFailed);
+    private sealed record Run(
+        (int Scale, int Relations) Size, long Bytes, double Estimate, double Bare, double Pause, double Streams, long Sent, bool HasFailed);
 
     /// <summary>Returns whether no statement failed.</summary>
     public async Task<bool> PrintAsync(int[] scales, int relations, CancellationToken cancellation)

@@ -24,7 +24,8 @@ internal sealed class PathCheck(UpgradeLayout layout, bool moves)
             return $"{name} names {full}, which pg_upgrade does not keep. Move the file out of the data directory";
         if (!moves) return null;
         if (value.StartsWith("../", StringComparison.Ordinal)) return $"{name} is relative to the data directory, which moves. Use an absolute path in {file}";
-        bool isTranslated = CarriedFiles.IsConfiguration(file) && (LiveData.Contains(layout.Data, file) || LiveData.Contains(layout.Old.EffectiveConfigDir, file));
+        bool isTranslated = CarriedFiles.IsConfiguration(file)
+            && (LiveData.Contains(layout.Data, file) || LiveData.Contains(layout.Old.EffectiveConfigDir, file));
         return PathsIn(value).Any(path => IsIn(layout.Data, path) && !(isTranslated && UpgradeLayout.Mention(layout.Data).IsMatch(path)))
             ? $"{name} names a path in {layout.Data}, which moves. In {file}, use a path that is relative to the data directory, or outside of it"
             : null;
@@ -33,5 +34,6 @@ internal sealed class PathCheck(UpgradeLayout layout, bool moves)
     private static bool IsIn(string directory, string path) =>
         (path + "/").StartsWith(directory + "/", StringComparison.Ordinal) || LiveData.Contains(directory, path);
 
-    private static IEnumerable<string> PathsIn(string value) => value.Split([' ', '=', ':', ',', '"', '\'']).Append(value).Where(static word => word is ['/', ..]);
+    private static IEnumerable<string> PathsIn(string value) =>
+        value.Split([' ', '=', ':', ',', '"', '\'']).Append(value).Where(static word => word is ['/', ..]);
 }

@@ -61,11 +61,11 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         await RestoreOneAsync("template1", cancellation);
         await EachAsync(cluster.Databases.Except(["template1"]), RestoreOneAsync, cancellation);
 
-        Task RestoreOneAsync(string database, CancellationToken stop) => RunAsync("pg_restore",
+        Task RestoreOneAsync(string database, CancellationToken cancellation) => RunAsync("pg_restore",
             [.. common, "--create", "--exit-on-error", "--no-tablespaces", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
             .. database is "template1" or "postgres" ? new[] { "--clean" } : [],
             .. to >= 17 ? new[] { $"--transaction-size={1000 / PgUpgrade.Jobs}" } : [], DumpOf(database)],
-            session, $"PostgreSQL {to} cannot restore the schema of the database {database}. Change or drop the object, and run the check again", stop);
+            session, $"PostgreSQL {to} cannot restore the schema of the database {database}. Change or drop the object, and run the check again", cancellation);
     }
 
     private string DumpOf(string database) => Path.Combine(dumps, $"{cluster.Databases.IndexOf(database)}.dump");

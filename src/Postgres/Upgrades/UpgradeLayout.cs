@@ -108,7 +108,8 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
 
     private IEnumerable<string?> Commands =>
     [
-        Old.PrePromote, Old.BeforeStop, Old.Callbacks.OnStart, Old.Callbacks.OnStop, Old.Callbacks.OnRestart, Old.Callbacks.OnReload, Old.Callbacks.OnRoleChange,
+        Old.PrePromote, Old.BeforeStop,
+        Old.Callbacks.OnStart, Old.Callbacks.OnStop, Old.Callbacks.OnRestart, Old.Callbacks.OnReload, Old.Callbacks.OnRoleChange,
         .. Old.CreateReplicaMethods.SelectMany(static method => method.Options.Select(static option => option.Value).Append(method.Command)),
     ];
 

@@ -7,7 +7,8 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>Major upgrades of databases with triggers, workers, subscriptions and objects that the new version rejects.</summary>
 public sealed class MajorUpgradeContentTests(ITestOutputHelper output)
 {
-    private static readonly ClusterOptions Single = ClusterOptions.Calm with { DataNodes = 1 }, Pair = ClusterOptions.Calm with { DataNodes = 2, Witness = true };
+    private static readonly ClusterOptions Single = ClusterOptions.Calm with { DataNodes = 1 };
+    private static readonly ClusterOptions Pair = ClusterOptions.Calm with { DataNodes = 2, Witness = true };
 
     [Fact]
     public async Task No_trigger_or_worker_runs_in_pg_upgrade_and_a_changed_file_reaches_the_standby()
