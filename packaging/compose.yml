@@ -7,6 +7,12 @@ x-node: &node
   build:
     context: ../artifacts/release
     dockerfile: ../../packaging/Containerfile
+  # A new node keeps its database in the data volume. A node that is set up keeps the directory that its file names.
+  entrypoint:
+    - /bin/sh
+    - -c
+    - test -e /var/lib/patroni-raft/main.yml || set -- "$$@" --data-dir /var/lib/postgresql/main-data; exec patroni-raft "$$@"
+    - sh
   restart: unless-stopped
   # A stop waits for PostgreSQL's shutdown checkpoint.
   stop_grace_period: 5m

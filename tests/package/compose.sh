@@ -8,7 +8,8 @@ service() {
 import json, sys
 service = json.load(open(sys.argv[1]))["services"][sys.argv[2]]
 volumes = [volume["source"] + ":" + volume["target"] for volume in service["volumes"]]
-print(*{"command": service["command"], "check": service["healthcheck"]["test"][1:], "volumes": volumes}[sys.argv[3]], sep="\n")
+command = [word.replace("$" * 2, "$") for word in service["entrypoint"] + service["command"]]
+print(*{"command": command, "check": service["healthcheck"]["test"][1:], "volumes": volumes}[sys.argv[3]], sep="\n")
 ' "$dir/compose.json" "$@"
 }
 
@@ -34,7 +35,7 @@ start_services() {
     { echo '127.0.0.1 localhost'; for peer in "${hosts[@]}"; do echo "$(address "$peer") $peer"; done; } >"$dir/hosts/$name/own/etc/hosts"
     mapfile -t arguments < <(service "$name" command)
     start_host "$name" "$1" --console=pipe --tmpfs=/run/postgresql:mode=0777 --setenv=LANG=C.UTF-8 --user="$2" "${binds[@]}" \
-      patroni-raft "${arguments[@]}" || return
+      "${arguments[@]}" || return
   done
   until_holds hosts_are_healthy || { tail -n 4 "$dir"/hosts/*/console; return 1; }
 }
@@ -62,6 +63,7 @@ test_compose() {
   fi
   held 'the Compose file is valid' validate_compose
   held 'its commands form a cluster in the image' start_services "$@"
+  held 'each database is in its data volume' ls "$dir"/volumes/node{1,2,3}-data/main-data/PG_VERSION
   held 'its health checks pass, and the command line works in a container' pass_health_checks
   stop_hosts
   held 'new containers on the same volumes continue the cluster' start_services "$@"
