@@ -28,6 +28,11 @@ logs_no_token() {
     on node2 'sudo journalctl' >"$dir/journal" && ! grep -F -- "$prefix" "$dir/journal"
 }
 
+tokens_are_made_in_turn() {
+  [ "$(as_client curl -q --noproxy '*' -sf "http://$(address node1):8008/events" |
+    grep -oE 'join_token_(issued|used)' | uniq | wc -l)" = 4 ]
+}
+
 changes_nothing() { play && [ "$(grep -cE '^node[123] +: .* changed=0 +unreachable=0 +failed=0' "$dir/play")" = 3 ]; }
 
 # The first host of the inventory has lost its files. Even alone in the play, it must not create a second cluster.
@@ -49,6 +54,7 @@ test_ansible() {
   held 'three more fresh hosts boot' boot_hosts
   held 'the Ansible role sets them up' play
   held 'the cluster has a primary, a standby and a witness' has_primary_standby_and_witness
+  held 'each token is made after the previous host has joined' tokens_are_made_in_turn
   held 'neither Ansible nor the journal shows a token' logs_no_token
   held 'a second run of the role changes nothing' changes_nothing
   held 'the role creates no second cluster on a first host that has lost its files' lose_first_host
