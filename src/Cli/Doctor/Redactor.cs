@@ -31,10 +31,13 @@ internal sealed partial class Redactor
 
     private static SettingValue Walk(SettingValue value, string key, bool isSecret, Func<string, bool, string> change)
     {
-        // Custom bootstrap and clone methods pass every key to their command as an argument.
-        isSecret |= SecretKey().IsMatch(key) || (value is SettingMap method && method["command"] is not null);
+        // Custom bootstrap and clone methods pass every key to their command as an argument. A record of discarded WAL also has a command.
+        isSecret |= SecretKey().IsMatch(key) || (value is SettingMap method && method["command"] is not null && method["commits"] is null);
         switch (value)
         {
+            // These keys are names of members, slots and loggers. A dot in them does not mean a custom parameter.
+            case SettingMap named when key is "members" or "peers" or "failsafe" or "stands" or "declines" or "newest_answers" or "slots" or "loggers":
+                return named with { Entries = [.. named.Entries.Select(entry => entry with { Value = Walk(entry.Value, "", isSecret, change) })] };
             case SettingMap map:
                 return map with { Entries = [.. map.Entries.Select(entry => entry with { Value = Walk(entry.Value, entry.Key, isSecret, change) })] };
             case SettingList list:

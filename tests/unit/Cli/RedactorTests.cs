@@ -14,6 +14,9 @@ public sealed class RedactorTests
     [InlineData("""{"walg": {"command": "restore", "s3-access": "hush"}}""", "s3-access")]
     [InlineData("""{"patch": "{\"archive_command\": \"push hush\", \"work_mem\": \"7MB\"}"}""", "7MB")]
     [InlineData("""{"note": "ALTER ROLE a PASSWORD E'it''s hush' was refused"}""", "was refused")]
+    [InlineData("""{"stands": {"db1.example.com": {"lsn": "0/3000060"}}, "parameters": {"app.salt": "hush"}}""", "0/3000060")]
+    [InlineData("""{"members": {"db-key": {"role": "primary", "tags": {"token": "hush"}}}}""", "primary")]
+    [InlineData("""{"wal": {"commits": 2, "end": "0/3000060", "command": "pg_waldump hush"}}""", "0/3000060")]
     public void Secret_is_removed_and_its_surroundings_stay(string json, string kept)
     {
         SettingMap document = SettingJson.ParseObject(json, [])!;
