@@ -5,6 +5,7 @@ using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -230,8 +231,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             foreach (PendingSetting setting in status.PendingRestart)
             {
                 json.WriteStartObject(setting.Name);
-                json.WriteString("old_value", setting.OldValue);
-                json.WriteString("new_value", setting.NewValue);
+                json.WriteString("old_value", PublicText.OfParameter(setting.Name, setting.OldValue));
+                json.WriteString("new_value", PublicText.OfParameter(setting.Name, setting.NewValue));
                 json.WriteEndObject();
             }
             json.WriteEndObject();

@@ -98,7 +98,7 @@ public sealed partial class EventHook : IAsyncDisposable
             NodeConfiguration node = configuration.Current;
             if (node.OnEvent is not { } hook || !(hook.Types.IsEmpty || hook.Types.Contains(TypeOf(record.Event)))) continue;
             if (await ReadingCommand.RunAsync(hook.Command, Document(record, node.Scope, node.Name), hook.Timeout, killing.Token) is { } problem)
-                LogFailed(hook.Command, record.Id, problem);
+                LogFailed(PublicText.OfProgram(Executable.ProgramOf(hook.Command) ?? ""), record.Id, problem);
         }
     }
 

@@ -35,8 +35,8 @@ public sealed record OperationInfo(
     [Doc("The members that the operation has re-cloned or is re-cloning.")] IReadOnlyList<string>? Recloned = null,
     string? Ended = null,
     [Doc("Why the operation ended, and the state that it left.")] string? Result = null,
-    [Doc("The requester.")] string? By = null,
-    [Doc("The requester's reason.")] string? Reason = null,
+    [Doc("The requester. Shown only to a client with write access.")] string? By = null,
+    [Doc("The requester's reason. Shown only to a client with write access.")] string? Reason = null,
     [Doc("What the members have found in that step. Each entry begins with the member's name.")] IReadOnlyList<string>? Findings = null)
 {
     /// <summary>Whether it has not ended.</summary>

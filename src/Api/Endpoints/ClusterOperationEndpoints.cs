@@ -15,18 +15,20 @@ namespace Patroni.Raft.Api.Endpoints;
 internal static class ClusterOperationEndpoints
 {
     /// <summary>Responds from this node's state, also without a quorum.</summary>
-    public static Task List(HttpContext context, ApiContext api)
+    public static async Task List(HttpContext context, ApiContext api)
     {
         ClusterState state = api.View.State;
-        return Reply.Json(context,
-            new OperationsResponse(state.FeatureLevel >= Operation.Level, [.. (state.Operations ?? []).Select(one => Info(api, one, state))]));
+        bool isProven = await api.Access.IsProvenAsync(context);
+        await Reply.Json(context,
+            new OperationsResponse(state.FeatureLevel >= Operation.Level, [.. (state.Operations ?? []).Select(one => Info(api, one, state, isProven))]));
     }
 
     /// <summary>Needs a quorum, so that a client that waits is not held by a node that is cut off.</summary>
     public static async Task Show(HttpContext context, ApiContext api)
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
-        await (Find(context, state) is { } operation ? Reply.Json(context, Info(api, operation, state)) : NotFound(context));
+        bool isProven = await api.Access.IsProvenAsync(context);
+        await (Find(context, state) is { } operation ? Reply.Json(context, Info(api, operation, state, isProven)) : NotFound(context));
     }
 
     public static async Task Start(HttpContext context, ApiContext api)
@@ -80,6 +82,6 @@ internal static class ClusterOperationEndpoints
         ? "No operation is running."
         : $"The cluster has no such operation. It keeps the newest {Operation.Capacity}; see 'patroni-raft operation list'.");
 
-    private static OperationInfo Info(ApiContext api, Operation operation, ClusterState state) =>
-        OperationDocument.Build(operation, state, api.Options.Clock.GetUtcNow());
+    private static OperationInfo Info(ApiContext api, Operation operation, ClusterState state, bool withRequester = true) =>
+        OperationDocument.Build(withRequester ? operation : operation with { By = null }, state, api.Options.Clock.GetUtcNow());
 }

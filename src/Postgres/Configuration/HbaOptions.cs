@@ -37,6 +37,8 @@ internal static class HbaOptions
         HashSet<string> given = new(StringComparer.Ordinal);
         foreach (string option in options)
         {
+            if (!option.Contains('=') && given.Overlaps(["ldapbindpasswd", "radiussecrets"]))
+                return "each option must have the form name=value; put a value with spaces or commas in double quotes";
             if (option.Split('=', 2) is not [var name, var value]) return $"'{option}' must have the form name=value";
             given.Add(name);
             if (name == "clientcert" || (name == "clientname" && majorVersion is 0 or >= 14))

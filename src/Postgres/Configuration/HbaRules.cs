@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
+using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Postgres.Configuration;
 
@@ -47,7 +48,7 @@ public sealed class HbaRules
         foreach ((string whole, List<ImmutableArray<Token>> fields) in Split(text, majorVersion))
         {
             (Line? line, string? wrong) = Read(whole, fields, majorVersion);
-            if (line is null) return new([], $"PostgreSQL cannot read the line '{whole}': {wrong}");
+            if (line is null) return new([], $"PostgreSQL cannot read the line '{PublicText.OfRule(whole)}': {PublicText.OfRule(wrong!)}");
             lines.Add(line);
         }
         return new(lines.ToImmutable(), lines.Count == 0 ? "the list of rules is empty" : null);
@@ -80,7 +81,7 @@ public sealed class HbaRules
             Match match = line.Covers(login);
             if (match == Match.No) continue;
             if (line.Method != "reject") return null;
-            if (match == Match.Yes) return $"the line '{line.Text}' rejects {login}";
+            if (match == Match.Yes) return $"the line '{PublicText.OfRule(line.Text)}' rejects {login}";
         }
         return $"no line matches {login}";
     }

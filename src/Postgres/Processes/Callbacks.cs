@@ -71,11 +71,12 @@ public sealed partial class Callbacks
                 }
                 (order, place.Next) = (next, null);
             }
+            string program = PublicText.OfProgram(Executable.ProgramOf(order.Command) ?? "");
             OutputFile.Trim(LogOf(order.Settings));
             (ChildProcess? child, string? error) = Start(order);
             if (child is null)
             {
-                LogFailed(order.Name, order.Command, error!);
+                LogFailed(order.Name, program, error!);
                 continue;
             }
             bool superseded;
@@ -89,7 +90,7 @@ public sealed partial class Callbacks
             using var monitor = ProgressMonitor.OfProgram(child.Pid, limit);
             using CancellationTokenRegistration kill = monitor.Hung.Register(() => child.KillGroup());
             ProcessExit exit = await child.Exited;
-            if (!exit.IsSuccess) LogFailed(order.Name, order.Command, monitor.Hung.IsCancellationRequested ? limit.Failure : exit.ToString());
+            if (!exit.IsSuccess) LogFailed(order.Name, program, monitor.Hung.IsCancellationRequested ? limit.Failure : exit.ToString());
         }
     }
 

@@ -69,7 +69,7 @@ internal sealed unsafe class ChildProcess : IDisposable
     internal static (ChildProcess? Child, string? Error) Start(ChildSpec spec)
     {
         if (Libc.Access(spec.File, Libc.XOk) != 0)
-            return (null, $"cannot execute {spec.File}: {Libc.Describe(Libc.LastError)}");
+            return (null, $"cannot execute {PublicText.OfProgram(spec.File)}: {Libc.Describe(Libc.LastError)}");
         if (KernelSupport.Problem is { } unsupported) return (null, $"cannot start {spec.File}: {unsupported}");
         if (spec.WritesTo is not null) spec = WriterMark.Gate(spec);
         int* pipe = stackalloc int[2] { -1, -1 };

@@ -21,8 +21,22 @@ public static class Executable
     public static string? WhyNotRun(string word)
     {
         string file = ShellWords.Resolve(word);
+        if (word.Contains('=') && !File.Exists(file))
+            return $"'{PublicText.OfProgram(word)}' was not found; to set a variable, use env NAME=VALUE PROGRAM or sh -c '...'";
         if (!file.Contains('/')) return $"'{word}' was not found in PATH; for shell syntax or built-ins, use sh -c '...'";
         return WhyNotExecuted(file) ?? (BeginOf(file) is { } begin ? WhyNotRead(file, begin) : null);
+    }
+
+    /// <summary>The program of a command that runs without a shell, or null.</summary>
+    public static string? ProgramOf(string? command) => ShellWords.Split(command ?? "")?[0];
+
+    /// <summary>The programs of a shell command, as far as they are certain: absolute paths, and names that this machine has in PATH.</summary>
+    public static IEnumerable<string> ProgramsOfScript(string script)
+    {
+        List<string> words = ShellWords.Split(script) ?? [];
+        return words.Where((_, index) => index == 0 || words[index - 1] is "&&" or "|" or ";")
+            .Where(static word => word.All(static c => char.IsAsciiLetterOrDigit(c) || c is '/' or '.' or '_' or '-'))
+            .Where(static word => word.Contains('/') ? word[0] == '/' : ShellWords.Resolve(word) != word);
     }
 
     private static string? WhyNotExecuted(string file)

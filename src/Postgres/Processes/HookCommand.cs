@@ -17,7 +17,8 @@ public static class HookCommand
         string? command, TimeSpan limit, CancellationToken cancellation, ProgressLimit? progress = null, string[]? appended = null)
     {
         if (string.IsNullOrWhiteSpace(command)) return null;
-        if (ShellWords.Split(command) is not [var file, .. var arguments]) return $"'{command}' has an unclosed quote";
+        if (ShellWords.Split(command) is not [var file, .. var arguments]) return "the command has an unclosed quote";
+        string program = PublicText.OfProgram(file);
         // It writes where the agent does: no file that cannot be opened may keep a promotion up.
         // A program on a file system that hangs cannot even be started or killed. Whoever waits for the command goes on all the same, and the pool keeps its
         // threads however often it is tried.
@@ -31,21 +32,21 @@ public static class HookCommand
         {
             (ChildProcess? child, string? error) =
                 await starting.WaitAsync(progress?.Standstill < StartLimit ? progress.Standstill : StartLimit, timeout.Token);
-            if (child is null) return $"'{command}' could not be run: {error}";
+            if (child is null) return $"'{program}' could not be run: {error}";
             monitor = progress is null ? null : ProgressMonitor.OfProgram(child.Pid, progress);
             ProcessExit exit = await child.Exited.WaitAsync(timeout.Token).WaitAsync(monitor?.Hung ?? default);
             child.Dispose();
-            return exit.IsSuccess ? null : $"'{command}' failed ({exit})";
+            return exit.IsSuccess ? null : $"'{program}' failed ({exit})";
         }
         catch (Exception error) when (error is OperationCanceledException or TimeoutException)
         {
             bool isHung = progress is not null && !timeout.IsCancellationRequested;
             await Task.WhenAny(EndAsync(starting), Task.Delay(KillLimit, CancellationToken.None));
             return cancellation.IsCancellationRequested
-                ? $"'{command}' was killed, because the operation was cancelled"
-                : error is TimeoutException && !(progress?.Standstill < StartLimit) ? $"'{command}' could not be started; check its file system"
+                ? $"'{program}' was killed, because the operation was cancelled"
+                : error is TimeoutException && !(progress?.Standstill < StartLimit) ? $"'{program}' could not be started; check its file system"
                 : isHung ? progress!.Failure
-                : $"'{command}' did not finish within {limit.TotalSeconds:0} s";
+                : $"'{program}' did not finish within {limit.TotalSeconds:0} s";
         }
         finally
         {

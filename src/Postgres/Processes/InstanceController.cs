@@ -169,7 +169,7 @@ public sealed partial class InstanceController : IDisposable
             string? fatal = postmaster.Collected.LastFatal();
             if (fatal is null && !isAll) continue;
             string output = DurableFile.Tail(LogFile, 4096, postmaster.LogStart);
-            return fatal is null ? output : $"{output.TrimEnd('\n')}\n{fatal}\n";
+            return PublicText.OfServerLog(fatal is null ? output : $"{output.TrimEnd('\n')}\n{fatal}\n");
         }
     }
 

@@ -13,6 +13,6 @@ public static class ReadingCommand
         if (ShellWords.Split(command) is not [var file, .. var arguments]) return "the command is empty or has an unclosed quote";
         ToolResult result = await Tool.RunAsync(
             ChildSpec.OfUser(file, arguments) with { Input = input }, limit, cancellation: cancellation);
-        return result.IsSuccess ? null : result.Describe();
+        return result.IsSuccess ? null : PublicText.OfFailure(result, command, []);
     }
 }

@@ -153,11 +153,11 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     {
         (ChildSpec? spec, string? error) = CommandOf(method, settings.Scope, settings.DataDir, []);
         if (spec is null) return error;
-        LogCustom(method.Name, method.Command);
+        LogCustom(method.Name, PublicText.OfProgram(spec.File));
         var limit = ProgressLimit.OfCommand($"the bootstrap method {method.Name}", Stalled);
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
-        if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {result.Describe()}";
+        if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {PublicText.OfFailure(result, method.Command, method.Options)}";
         return DataDirectory.ReadMajorVersion(settings.DataDir, out string problem) is null
             ? $"bootstrap method {method.Name} did not create a data directory: {problem}"
             : null;
@@ -167,7 +167,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     internal static (ChildSpec? Spec, string? Error) CommandOf(CustomBootstrap method, string scope, string dataDir, IEnumerable<string> further)
     {
         if (ShellWords.Split(method.Command) is not [var file, .. var arguments])
-            return (null, $"bootstrap.{method.Name}.command is empty or has an unclosed quote: {method.Command}");
+            return (null, $"bootstrap.{method.Name}.command is empty or has an unclosed quote");
         if (!method.NoParams) arguments.AddRange([$"--scope={scope}", $"--datadir={dataDir}"]);
         arguments.AddRange(method.Options.Select(static option => option.ToString()));
         arguments.AddRange(further);
@@ -262,7 +262,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     private async Task<string?> RunPostBootstrapAsync(string socket, CancellationToken cancellation)
     {
         if (settings.PostBootstrap is not { } command) return null;
-        if (ShellWords.Split(command) is not [var file, .. var arguments]) return $"bootstrap.post_bootstrap is empty or has an unclosed quote: {command}";
+        if (ShellWords.Split(command) is not [var file, .. var arguments]) return "bootstrap.post_bootstrap is empty or has an unclosed quote";
         arguments.Add(Conninfo.Format(
         [
             new("dbname", settings.Database), new("user", settings.Superuser.Username), new("host", socket), new("port", settings.Port.ToString()),
@@ -282,7 +282,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 { ["PGPASSFILE"] = passFile, ["PGOPTIONS"] = SessionOptions.Of(settings.DataDir) },
             }, cancellation: cancellation);
             cancellation.ThrowIfCancellationRequested();
-            return result.IsSuccess ? null : $"bootstrap.post_bootstrap {command} failed: {result.Describe()}";
+            return result.IsSuccess ? null : $"bootstrap.post_bootstrap {PublicText.OfProgram(file)} failed: {PublicText.OfFailure(result, command, [])}";
         }
         finally
         {

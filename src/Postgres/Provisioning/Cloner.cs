@@ -202,7 +202,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             copied.Read(line);
             if (CloneProgress.Parse(line) is { } seen) progress?.Invoke(seen);
         }, cancellation: cancellation);
-        return result.IsSuccess ? null : result.Describe();
+        return result.IsSuccess ? null : method.IsBaseBackup ? result.Describe() : PublicText.OfFailure(result, method.Command, method.Options);
     }
 
     private ChildSpec BaseBackupSpec(ReplicaMethod method, CloneSource source, string conninfo, int majorVersion)
@@ -226,7 +226,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         error = null;
         if (ShellWords.Split(method.Command ?? method.Name) is not [var file, .. var arguments])
         {
-            error = $"postgresql.{method.Name}.command is empty or has an unclosed quote: {method.Command}";
+            error = $"postgresql.{method.Name}.command is empty or has an unclosed quote";
             return null;
         }
         if (!method.NoParams)

@@ -117,7 +117,7 @@ public sealed class QuickStartTests
             await Wait.UntilAsync("the group to form", async () => (await node.GetAsync("/patroni")) is { Status: 200 } status && status.Json!["raft"]!["leader"] is not null);
     });
 
-    private static Dictionary<string, string> Unpack(SetupCluster cluster, string name)
+    internal static Dictionary<string, string> Unpack(SetupCluster cluster, string name)
     {
         using var reader = new TarReader(new GZipStream(File.OpenRead(Path.Combine(cluster.Root, name)), CompressionMode.Decompress));
         Dictionary<string, string> files = [];

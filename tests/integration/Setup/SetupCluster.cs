@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Npgsql;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -38,6 +39,10 @@ internal sealed class SetupNode(string root, string name)
         await using var command = new NpgsqlCommand(sql, connection);
         return (await command.ExecuteScalarAsync())?.ToString();
     }
+
+    /// <summary>Merges JSON into the configuration file.</summary>
+    public void Edit(string json) =>
+        System.IO.File.WriteAllText(File, SettingJson.Write(ConfigurationFiles.Read(File, [])!.Merge(SettingJson.ParseObject(json, [])!)));
 
     /// <summary>Kills the agent, the guard and PostgreSQL.</summary>
     public async Task CrashAsync()

@@ -1,0 +1,125 @@
+using System.Text.Json.Nodes;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>Secrets of a local file, marked with "hush", reach no open route and no bundle when the programs fail.</summary>
+public sealed class LocalSecretTests
+{
+    [Fact]
+    public Task Failed_bootstrap_programs_publish_no_argument() => SetupCluster.RunAsync(async cluster =>
+    {
+        string fail = await WriteFailingProgramAsync(cluster);
+        (SetupNode, string)[] cases =
+        [
+            (cluster["n1"], $$"""{"post_bootstrap": "{{fail}} -phush1"}"""),
+            (cluster["n2"], $$"""{"method": "own", "own": {"command": "{{fail}} hush2", "access": "hush3"} }"""),
+        ];
+        foreach ((SetupNode node, string bootstrap) in cases)
+        {
+            await cluster.MustAsync(["init", "main", .. node.Options, "--no-start"]);
+            node.Edit($$"""{"bootstrap": {{bootstrap}} }""");
+            node.Edit($$"""
+                {"raft": {"password": "hush-of-the-raft-group"}, "restapi": {"authentication": {"password": "hush4"} },
+                 "pooler": {"hosts": ["127.0.0.1:{{Ports.Free()}}"], "username": "admin", "password": "hush5"},
+                 "postgresql": {
+                   "authentication": {"superuser": {"password": "hush6"}, "replication": {"password": "hush7"}, "rewind": {"password": "hush8"} },
+                   "pg_hba": ["local all all peer", "host all,replication all all scram-sha-256",
+                     "host all app all ldap ldapserver=localhost ldapbasedn=a ldapbindpasswd=hush9"]} }
+                """);
+            Start(cluster, node);
+            await ShownAsync(node, "/cluster", "bad arguments");
+            await AssertPrivateAsync(cluster, node);
+            await node.CrashAsync();
+        }
+    });
+
+    [Fact]
+    public Task Failed_hooks_and_clone_methods_publish_no_argument() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode first, SetupNode second) = (cluster["db1.example.com"], cluster["db2.example.com"]);
+        string fail = await WriteFailingProgramAsync(cluster);
+        await cluster.MustAsync(["join", await cluster.InitAsync(first), .. second.Options, "--no-start"]);
+        second.Edit($$"""
+            {"on_event": {"command": "{{fail}} https://user:hush1@host/hush2"},
+             "restapi": {"authentication": {"second_password": "hush3"} },
+             "opentelemetry": {"endpoint": "http://127.0.0.1:{{Ports.Free()}}/hush4", "headers": {"Authorization": "hush5"} },
+             "postgresql": {
+               "pre_promote": "{{fail}} -p hush6", "before_stop": "{{fail}} hush7", "post_upgrade": "KEY=hush8/a {{fail}}",
+               "callbacks": {"on_start": "{{fail}} hush9", "on_stop": "KEY=hush10 {{fail}}", "on_reload": "{{fail}} 'hush11"},
+               "create_replica_methods": ["own"], "own": {"command": "{{fail}} --key=hush12", "access": "hush13"},
+               "recovery_conf": {"restore_command": "{{fail}} hush14"},
+               "parameters": {"archive_mode": "always", "archive_command": "{{fail}} hush15", "app.salt": "hush16"} } }
+            """);
+        Start(cluster, second);
+        await ShownAsync(first, "/cluster", "bad arguments");
+        await AssertPrivateAsync(cluster, second);
+
+        await second.CrashAsync();
+        second.Edit("""{"postgresql": {"create_replica_methods": ["basebackup"]}}""");
+        Start(cluster, second);
+        await Wait.UntilAsync("the replica to stream", second.StreamsAsync);
+        await Wait.UntilAsync("a failed promotion", async () =>
+        {
+            if ((await first.GetAsync("/events")).Body.Contains("pre_promote failed", StringComparison.Ordinal)) return true;
+            await cluster.TryAsync("switchover", "-c", first.File, "--candidate", second.Name, "--force");
+            return false;
+        }, seconds: 300);
+        await AssertPrivateAsync(cluster, second);
+        await AssertPrivateAsync(cluster, first);
+    });
+
+    [Fact]
+    public Task Bundle_keeps_a_member_with_dots_and_operations_hide_the_requester() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode node = cluster["db1.example.com"];
+        await cluster.MustAsync(["join", await cluster.InitAsync(node), .. cluster["n2"].Options]);
+        await Wait.UntilAsync("an operation", async () =>
+            (await cluster.TryAsync("reinit", "main", "n2", "-c", node.File, "--force", "--reason", "hush")).ExitCode == 0, seconds: 300);
+        await ShownAsync(node, "/operations", "reinit");
+        string id = $"{(await node.GetAsync("/operations")).Json!["operations"]![0]!["id"]}";
+        await ShownAsync(node, $"/operations/{id}", "reinit");
+        await Wait.UntilAsync("the reason, with credentials", async () =>
+            (await cluster.TryAsync("operation", "show", id, "-c", node.File)).Output.Contains("hush", StringComparison.Ordinal));
+
+        string? state = null;
+        await Wait.UntilAsync("a bundle with the state", async () =>
+            (await AssertPrivateAsync(cluster, node)).TryGetValue("nodes/db1%2Eexample%2Ecom/state.json", out state), seconds: 300);
+        Assert.DoesNotContain("***", state);
+        Assert.Equal(node.Name, (string?)JsonNode.Parse(state!)!["members"]![node.Name]!["name"]);
+    });
+
+    private static void Start(SetupCluster cluster, SetupNode node) =>
+        Product.StartLogged(cluster.Root, node.RaftDirectory + ".log", ["run", node.File]).Dispose();
+
+    private static async Task<string> WriteFailingProgramAsync(SetupCluster cluster)
+    {
+        string path = Path.Combine(cluster.Root, "fail");
+        await Shell.MustAsync("sh", "-c", "printf '#!/bin/sh\\necho \"bad arguments: $*\" >&2\\nexit 1\\n' >\"$0\" && chmod +x \"$0\"", path);
+        return path;
+    }
+
+    private static async Task ShownAsync(SetupNode node, string route, string text)
+    {
+        string body = "";
+        await Wait.UntilAsync($"'{text}' in {route}", async () => (body = (await node.GetAsync(route)).Body).Contains(text, StringComparison.Ordinal));
+        Assert.DoesNotContain("hush", body);
+    }
+
+    /// <summary>Reads every route of the API without credentials, and a bundle.</summary>
+    private static async Task<Dictionary<string, string>> AssertPrivateAsync(SetupCluster cluster, SetupNode node)
+    {
+        string bundle = $"{Guid.NewGuid()}.tar.gz";
+        await cluster.TryAsync("doctor", "-c", node.File, "--bundle", bundle);
+        Dictionary<string, string> texts = QuickStartTests.Unpack(cluster, bundle);
+        JsonNode? routes = null;
+        await Wait.UntilAsync("the list of routes", async () => (routes = (await node.GetAsync("/openapi.json")).Json?["paths"]) is not null);
+        foreach ((string route, JsonNode? methods) in routes!.AsObject())
+            if (methods!["get"] is not null && route != "/events/stream") texts[route] = (await node.GetAsync(route)).Body;
+        Assert.Empty(from text in texts
+                     let at = text.Value.IndexOf("hush", StringComparison.Ordinal)
+                     where at >= 0
+                     select $"{text.Key}: {text.Value[at..]}");
+        return texts;
+    }
+}
