@@ -14,6 +14,15 @@ public sealed partial record Account(string Name, uint Id, uint Group, string Ho
         ? new(name, entry->Uid, entry->Gid, Marshal.PtrToStringUTF8((nint)entry->Home) ?? "/")
         : null;
 
+    /// <summary>Whether the process is root at this moment. The runtime's own property keeps its first answer.</summary>
+    public static bool IsRootNow => Libc.GetEuid() == 0;
+
+    /// <summary>The owner of a path. Null for root, for a missing path, and for an owner without a name.</summary>
+    public static unsafe Account? OwnerOf(string path) =>
+        Libc.Identify(path) is { Owner: not 0 and var id } && Libc.FindAccountById(id) is var entry && entry is not null
+            ? Find(Marshal.PtrToStringUTF8((nint)entry->Name)!)
+            : null;
+
     /// <summary>Makes this user the owner of a path. A symbolic link is not followed.</summary>
     /// <exception cref="IOException">The kernel refuses.</exception>
     public void Own(string path) => Check(Libc.SetOwner(path, Id, Group), $"give {path} to");

@@ -19,6 +19,9 @@ public static partial class HostCalls
     /// <summary>Whether this user may create files in a directory.</summary>
     public static bool MayWrite(string directory) => Libc.Access(directory, 3) == 0;
 
+    /// <summary>Whether this process may write to a file. The file is not opened, because that would start a watchdog.</summary>
+    public static bool MayWriteFile(string file) => Libc.Access(file, 2) == 0;
+
     /// <summary>Sends SIGTERM.</summary>
     public static void Terminate(int process) => Libc.Kill(process, Libc.SigTerm);
 

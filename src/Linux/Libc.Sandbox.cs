@@ -19,6 +19,8 @@ internal static unsafe partial class Libc
 
     [LibraryImport("libc", EntryPoint = "getpwnam", StringMarshalling = StringMarshalling.Utf8)]
     internal static partial PasswordEntry* FindAccount(string name);
+    [LibraryImport("libc", EntryPoint = "getpwuid")]
+    internal static partial PasswordEntry* FindAccountById(uint uid);
     [LibraryImport("libc", EntryPoint = "getegid")]
     internal static partial uint EffectiveGroup();
     [LibraryImport("libc", EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]

@@ -65,6 +65,11 @@ ordinary_user_cannot_pause() {
 
 doctor_passes() { local name; for name in "${hosts[@]}"; do on "$name" 'sudo patroni-raft doctor' || return; done; }
 
+sudo_drops_privileges() {
+  as_client scp -q -F "$dir/ssh_config" "$root/tests/package/privileges" node1:privileges &&
+    on node1 'sudo bash privileges /usr/lib/postgresql/*/bin patroni-raft'
+}
+
 test_quick_start() {
   local name
   for name in "${hosts[@]}"; do
@@ -78,6 +83,7 @@ test_quick_start() {
     held 'PostgreSQL refuses every login without a password' postgres_refuses_logins
     held 'an ordinary user can neither read the secrets nor pause the cluster' ordinary_user_cannot_pause
     held 'doctor passes on every host' doctor_passes
+    held 'under sudo, the programs and logs of postgres are used as postgres' sudo_drops_privileges
   fi
   held 'the installed binary survives a failover in its sandbox' on node1 /sandbox patroni-raft
   stop_hosts

@@ -78,7 +78,7 @@ public static class UserCommands
         where reason is not null
         select command.Path == PrePromote ? $"{PrePromote} cannot be run, and this node cannot be promoted: {reason}" : $"{command.Path} cannot be run: {reason}";
 
-    private static IEnumerable<(string Path, string? Command)> Of(PostgresSettings settings) =>
+    internal static IEnumerable<(string Path, string? Command)> Of(PostgresSettings settings) =>
     [
         ("postgresql.before_stop", settings.BeforeStop),
         ("postgresql.post_upgrade", settings.PostUpgrade),

@@ -52,7 +52,8 @@ public sealed record InspectionResponse(
     IReadOnlyList<Finding> Findings,
     string? Leader = null,
     string? DatabaseSystemIdentifier = null,
-    [Doc("Absent unless PostgreSQL was queried.")] ServerInventory? Server = null);
+    [Doc("Absent unless PostgreSQL was queried.")] ServerInventory? Server = null,
+    [Doc("What the node's settings need from a machine that joins.")] MachineNeeds? Needs = null);
 
 /// <summary>A registered node and its addresses.</summary>
 public sealed record NodeAddresses(

@@ -34,7 +34,8 @@ internal static class InspectionEndpoints
         return new(
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
             [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, findings,
-            state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server);
+            state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server,
+            api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null);
     }
 
     private static NodeAddresses AddressesOf(Peer peer, ClusterState state) => new(

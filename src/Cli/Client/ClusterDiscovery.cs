@@ -166,12 +166,12 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         var full = text.Contains("://", StringComparison.Ordinal) ? text : (isTls ? "https://" : "http://") + text;
         if (!Uri.TryCreate(full, UriKind.Absolute, out var uri) || uri.Host.Length == 0)
         {
-            throw new CliException($"'{text}' is not a REST API address. Use http://host:{DefaultPort}.", 2);
+            throw new CliException($"'{InputLimits.Brief(text)}' is not a REST API address. Use http://host:{DefaultPort}.", 2);
         }
 
         if (uri.Scheme is not ("http" or "https"))
         {
-            throw new CliException($"'{text}' is not a REST API address. This cluster does not use {uri.Scheme}. "
+            throw new CliException($"'{InputLimits.Brief(text)}' is not a REST API address. This cluster does not use {uri.Scheme}. "
                 + $"Use http://host:{DefaultPort}.", 2);
         }
 

@@ -33,6 +33,7 @@ public static class CommandLine
 
         try
         {
+            if (InputLimits.WhyRefused(parsed) is { } tooLong) throw new CliException(tooLong, 2);
             return await parsed.InvokeAsync(new InvocationConfiguration
             {
                 Output = terminal.Output,
@@ -43,14 +44,14 @@ public static class CommandLine
         }
         catch (CliException e)
         {
-            terminal.Complain(LogLevel.Error, e is CliAbortedException ? e.Message : "Error: " + e.Message);
+            terminal.Complain(LogLevel.Error, e is CliAbortedException ? e.Message : "Error: " + InputLimits.Brief(e.Message, parsed));
             return e.ExitCode;
         }
         // An agent handles its own file errors. One that escapes is a defect, and keeps its stack trace.
         catch (Exception e) when (e is IOException or UnauthorizedAccessException
             && parsed.CommandResult.Command.Name is not ("run" or "witness"))
         {
-            terminal.Complain(LogLevel.Error, $"Error: A file operation failed: {ErrorText.Of(e)}.");
+            terminal.Complain(LogLevel.Error, $"Error: A file operation failed: {InputLimits.Brief(ErrorText.Of(e), parsed)}.");
             return 1;
         }
     }
@@ -141,7 +142,7 @@ public static class CommandLine
             return (int)CheckStatus.Unknown;
         }
 
-        terminal.Error.WriteLine("Error: " + Sentence(parsed));
+        terminal.Error.WriteLine("Error: " + ConfigurationProblem.Shorten(InputLimits.Brief(Sentence(parsed), parsed)));
         terminal.Error.WriteLine($"Try '{new ClickHelp(program).Path(parsed.CommandResult.Command)} --help' for help.");
         return 2;
     }

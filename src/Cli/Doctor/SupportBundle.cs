@@ -86,8 +86,12 @@ internal sealed class SupportBundle : IDisposable
                 return;
             }
             redactor.Learn(node.Document);
+            // The agent's user can replace these files with links to files that only root may read.
+            AgentUser user = AgentUser.Of(node);
+            if (user.IsRoot && request.Path is { } file && user.Run(() => ConfigurationFiles.Read(file, [])) is null)
+                throw new CliException($"the user {user.Name} cannot read {file}");
             documents["local/configuration.yml"] = MaskedDocument.Of(node.Document);
-            texts["local/agent.log"] = await ReadLogAsync(node, request.Path, cancellation);
+            texts["local/agent.log"] = await ReadLogAsync(node, request.Path, user, cancellation);
         }
         catch (Exception error) when (error is CliException or IOException or UnauthorizedAccessException)
         {
@@ -96,12 +100,14 @@ internal sealed class SupportBundle : IDisposable
     }
 
     /// <summary>Only the agent's own lines are taken. PostgreSQL shares the stream, and its lines can contain queries and data.</summary>
-    private static async Task<string> ReadLogAsync(NodeConfiguration node, string? file, CancellationToken cancellation)
+    private static async Task<string> ReadLogAsync(NodeConfiguration node, string? file, AgentUser user, CancellationToken cancellation)
     {
-        if (node.Log.Directory is { } directory) return DurableFile.Tail(System.IO.Path.Combine(directory, "patroni.log"), LogBytes);
+        string Tail(string path) => user.Run(() => DurableFile.Tail(path, LogBytes));
+
+        if (node.Log.Directory is { } directory) return Tail(System.IO.Path.Combine(directory, "patroni.log"));
         string log = file is not null && !File.Exists(AgentService.LogFileOf(node)) && AgentService.UnitOf(System.IO.Path.GetFullPath(file)) is { } unit
             ? (await HostProgram.RunAsync("journalctl", ["-u", unit, "-n", $"{JournalLines}", "-o", "cat"], TimeSpan.FromSeconds(30), cancellation)).Output
-            : DurableFile.Tail(AgentService.LogFileOf(node), LogBytes);
+            : Tail(AgentService.LogFileOf(node));
         return string.Concat(log.Split('\n').Where(line => line.Contains($" [{node.Name}] ", StringComparison.Ordinal) || (node.Log.Json && line.StartsWith('{'))
             || line.StartsWith("Error: ", StringComparison.Ordinal)).Select(static line => line + "\n"));
     }

@@ -4,6 +4,7 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Cli.Setup;
@@ -42,6 +43,15 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
             throw new CliException("The systemd unit patroni-raft@.service is not installed. Install it as in docs/install.md, or use --no-start.");
     }
 
+    /// <summary>Whether the agent will have the capabilities for a virtual IP.</summary>
+    public async Task<bool> MayAssignAddressesAsync(CancellationToken cancellation)
+    {
+        if (Unit is not { } unit) return user.Run(static () => HostNetwork.HasRights);
+        string[] arguments = ["show", "--property=AmbientCapabilities,CapabilityBoundingSet", "--value", unit];
+        // Each of the two properties must list both capabilities.
+        return (await SystemctlAsync(arguments, CommandLimit, cancellation)).Split().Count(static name => name is "cap_net_admin" or "cap_net_raw") == 4;
+    }
+
     /// <summary>Starts the agent unless it is running.</summary>
     /// <exception cref="CliException">systemd refuses.</exception>
     public async Task StartAsync(NodeConfiguration node, CancellationToken cancellation)
@@ -57,7 +67,8 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
         {
             string log = LogFileOf(node);
             if (!Path.Exists(log)) Verbs.GenerateOptions.WriteNew(log, "");
-            user.Own(log);
+            // The agent's user can edit the configuration, and so could name another user's log.
+            if (DurableFile.LengthOf(log) == 0) user.Own(log);
             await user.DoAsync(() => Task.Run(() => HostProgram.Start(Self("run", file), log, user.Variables), cancellation));
             terminal.Error.WriteLine($"Warning: The agent runs in the background as process {ProcessId()}, and logs to {log}. SIGTERM stops it. "
                 + "Nothing restarts it after a crash or a reboot, "
@@ -129,7 +140,7 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
     {
         if (Unit is null ? ProcessId() is not null : await RestartsAsync(Unit, cancellation) < restartsBefore + 2) return;
         string log = Unit is null
-            ? DurableFile.Tail(LogFileOf(node), 8192)
+            ? user.Run(() => DurableFile.Tail(LogFileOf(node), 8192))
             : (await HostProgram.RunAsync("journalctl", [$"_SYSTEMD_UNIT={Unit}.service", "-n", $"{LogLines}", "-o", "cat"], CommandLimit, cancellation)).Output;
         throw new CliException($"The agent exited. Correct the cause, and repeat the command. The end of its log:\n  "
             + string.Join("\n  ", log.TrimEnd().Split('\n').TakeLast(LogLines)));

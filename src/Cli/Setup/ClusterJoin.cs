@@ -1,7 +1,9 @@
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
@@ -31,7 +33,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         var service = new AgentService(file, machine.User, terminal);
         if (machine.Choices.Start == StartMode.Service) await service.RequireUnitAsync(cancellation);
         bool isNew = !Path.Exists(file), isReplaced = false;
-        if (isNew) await PrepareAsync(file, token!, cancellation);
+        if (isNew) await PrepareAsync(file, token!, new(machine, service), cancellation);
         NodeConfiguration node = machine.Load(file, token?.Scope);
         Uri[] members = [.. request.Members, .. token is null ? [] : (Uri[])[token.Api]];
         var replacement = new NodeReplacement(machine, node, members);
@@ -57,7 +59,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         foreach (string warning in (await client.Cluster.ReadAsync(cancellation)).Warnings) terminal.Error.WriteLine("Warning: " + warning);
     }
 
-    private async Task PrepareAsync(string file, JoinToken token, CancellationToken cancellation)
+    private async Task PrepareAsync(string file, JoinToken token, MachineChecks checks, CancellationToken cancellation)
     {
         Machine.RefuseVariables();
         using var draft = new Draft(file, machine.User);
@@ -80,13 +82,18 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         NodeAddresses[] members = [.. cluster.Members.Where(member => member != replaced)];
         RequireOwnDirectories(plan, cluster);
         ExistingServer? inTheWay = plan.Postgres is { Port: var port } ? machine.AllowStop(await machine.FindExistingAsync(port, cancellation), port, "") : null;
-        await new JoinChecks(inspector, plan.Addresses, members)
+        MachineNeeds? inherited = request.IsWitness ? cluster.Needs?.ForWitness() : cluster.Needs;
+        await new JoinChecks(inspector, plan.Addresses, members, inherited is null ? [] : await checks.RunAsync(inherited, cancellation))
             .RequireAsync(postgres is null ? null : (postgres, source!.Value.Needs), inTheWay is not null, request.Ignored, terminal, cancellation);
 
         draft.Save(claim);
         SettingMap shared = await inspector.RedeemAsync(MemberChecks.Api(model), plan.Name, request.IsWitness, cancellation);
-        string text = NodeFile.Render(plan, members.Select(static member => MemberChecks.Api(member).GetLeftPart(UriPartial.Authority)), shared);
+        IEnumerable<string> sponsors = members.Select(static member => MemberChecks.Api(member).GetLeftPart(UriPartial.Authority));
+        // Only a wildcard covers an address that arrives after PostgreSQL has started. Another tool, such as keepalived, may move that address.
+        string text = NodeFile.Render(plan, sponsors, shared, shared["vip"] is SettingMap ? "*" : inherited?.Wildcard);
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
+        if (inherited is null && await checks.RunAsync(MachineNeeds.Of(node), cancellation) is [_, ..] late)
+            JoinChecks.Require(late, request.Ignored, terminal, "A repetition needs no further use of the token.");
         if (request.Replaces) await new NodeReplacement(machine, node, [.. members.Select(MemberChecks.Api)]).ClearAsync(replaced, cancellation);
         await machine.PrepareAsync(node, inTheWay, cancellation);
         draft.Commit(text);
@@ -121,13 +128,16 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
     private async Task<JoinToken?> ReadTokenAsync(CancellationToken cancellation)
     {
         string? text = request.Token != "-" ? request.Token
-            : Console.IsInputRedirected ? await terminal.Input.ReadToEndAsync(cancellation)
+            : Console.IsInputRedirected ? InputLimits.ReadToken(terminal.Input, "Standard input")
             : terminal.PromptHidden("Token");
         if (machine.Choices.TokenFile is { } path && !Path.Exists(machine.Choices.File))
         {
+            if (Path.Exists(path) && DurableFile.LengthOf(path) == 0 && RegularFile.SizeOf(path) is null)
+                throw new CliException($"--token-file: {path} is not a regular file. Name a file, or pipe the token into 'join -'.", 2);
             for (var patience = new Patience(TokenFileLimit, terminal); DurableFile.LengthOf(path) == 0;)
                 await patience.PauseAsync($"the token file {path} does not exist yet", "Check the first node.", cancellation);
-            text = await File.ReadAllTextAsync(path, cancellation);
+            using StreamReader reader = File.OpenText(path);
+            text = InputLimits.ReadToken(reader, path);
         }
         return text is null ? null : JoinToken.Parse(text)
             ?? throw new CliException("The token is incomplete or mistyped. Copy it again, or run 'patroni-raft token' on a member.", 2);

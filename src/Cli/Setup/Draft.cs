@@ -1,5 +1,7 @@
 using System.Text;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 
 namespace Patroni.Raft.Cli.Setup;
 
@@ -24,6 +26,8 @@ internal sealed class Draft : IDisposable
         {
             user.CreateMissing(Path.GetDirectoryName(file)!);
             if (new FileInfo(pending).LinkTarget is not null) throw new CliException($"{pending} is a symbolic link. Remove it.");
+            if (Path.Exists(pending) && RegularFile.SizeOf(pending) is null or > ConfigurationText.MaxBytes)
+                throw new CliException($"{pending} is not a regular file within the limit of 4 MiB. Move it away.");
             stream = new(pending, new FileStreamOptions
             { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.None, UnixCreateMode = Private });
         }

@@ -14,10 +14,12 @@ namespace Patroni.Raft.Cli.Setup;
 /// <param name="inspector">Asks the members.</param>
 /// <param name="self">The addresses that the new node will have.</param>
 /// <param name="members">The members, without the one that is replaced.</param>
-internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadOnlyList<NodeAddresses> members)
+/// <param name="ofMachine">The results of <see cref="MachineChecks"/>.</param>
+internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadOnlyList<NodeAddresses> members, Finding[] ofMachine)
 {
     /// <summary>The checks that can be wrong about an unusual machine, so that an operator may override them.</summary>
-    public static readonly string[] Ignorable = [MemberChecks.Ports, "extensions", "libraries", "locales", "certificates"];
+    public static readonly string[] Ignorable =
+        [MemberChecks.Ports, "extensions", "libraries", "locales", "certificates", MachineChecks.Programs, MachineChecks.Capabilities, MachineChecks.Watchdog];
 
     /// <summary>Runs the checks and prints the results.</summary>
     /// <param name="installed">This machine's PostgreSQL and the cluster's needs. Null for a witness.</param>
@@ -30,6 +32,13 @@ internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadO
         (Installation Here, ServerInventory Needs)? installed, bool isPostgresPortHeld, string[] ignored, Terminal terminal, CancellationToken cancellation)
     {
         List<Finding> findings = installed is var (here, needs) ? [.. InstallationChecks.Run(here, needs).Select(OfSelf)] : [];
+        if (installed?.Needs.UnreadDatabases is > 0 and var unread)
+        {
+            findings.RemoveAll(static finding => finding is { Check: "extensions", Status: Warning });
+            findings.Add(OfSelf(new("extensions", Failed, $"{unread} databases were not checked, because the member's queries failed or timed out; "
+                + "repeat the command, or compare the installed extensions yourself and add --ignore extensions")));
+        }
+        findings.AddRange(ofMachine.Select(OfSelf));
         List<TcpListener> listeners = [];
         try
         {
@@ -40,10 +49,17 @@ internal sealed class JoinChecks(Inspector inspector, NodeAddresses self, IReadO
         {
             listeners.ForEach(static listener => listener.Dispose());
         }
+        Require(findings, ignored, terminal, "The token was not used.");
+    }
+
+    /// <summary>Prints results.</summary>
+    /// <exception cref="CliException">A check failed that is not ignored.</exception>
+    public static void Require(IReadOnlyList<Finding> findings, string[] ignored, Terminal terminal, string advice)
+    {
         findings = [.. findings.Select(finding => finding.Status == Failed && ignored.Contains(finding.Check) ? finding with { Status = Warning } : finding)];
         foreach (string line in MemberChecks.Lines(findings)) terminal.Output.WriteLine(line);
         if (findings.Where(static finding => finding.Status == Failed).Select(static finding => finding.Check).Distinct().ToList() is [_, ..] failed)
-            throw new CliException($"This machine cannot join yet, because these checks failed: {string.Join(", ", failed)}. The token was not used.");
+            throw new CliException($"This machine cannot join yet, because these checks failed: {string.Join(", ", failed)}. {advice}");
     }
 
     /// <summary>Opens the new node's ports, so that the members can try them.</summary>

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
@@ -7,10 +8,12 @@ namespace Patroni.Raft.Cli.Setup;
 /// <summary>The cluster that a machine is about to join, as one member describes it.</summary>
 internal sealed class JoinTarget
 {
+    private const int Retries = 2;
     private static readonly TimeSpan ContactLimit = TimeSpan.FromSeconds(5), SourceLimit = TimeSpan.FromSeconds(30);
     private readonly Inspector inspector;
     private readonly Terminal terminal;
     private InspectionResponse report;
+    private InspectionResponse? source;
 
     private JoinTarget(Inspector inspector, Uri api, InspectionResponse report, Terminal terminal) =>
         (this.inspector, Api, this.report, this.terminal) = (inspector, api, report, terminal);
@@ -19,6 +22,9 @@ internal sealed class JoinTarget
     public Uri Api { get; }
 
     public IReadOnlyList<NodeAddresses> Members => report.Members;
+
+    /// <summary>The needs of the member whose settings are copied. Null if that member runs an earlier version.</summary>
+    public MachineNeeds? Needs => (source ?? report).Needs;
 
     /// <summary>The member that answered.</summary>
     public NodeAddresses Sponsor => Members.First(member => member.Name == report.Name);
@@ -55,6 +61,10 @@ internal sealed class JoinTarget
                 .OrderBy(member => (member.Name == own, member.Name != report.Leader)))
             {
                 Inspected seen = await inspector.InspectAsync(MemberChecks.Api(member), new(Full: true), cancellation);
+                // A short lock or a peak of load must not fail the extension check.
+                for (int retry = 0; retry < Retries && seen.Report?.Server is { UnreadDatabases: > 0 }; retry++)
+                    seen = await inspector.InspectAsync(MemberChecks.Api(member), new(Full: true), cancellation);
+                source = seen.Report;
                 if (seen.Report?.Server is { } needs) return (member, needs);
                 cause = seen.Report is null ? seen.Failure : $"the agent of {member.Name} cannot query its PostgreSQL";
             }

@@ -39,7 +39,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     /// <exception cref="CliException">The name of the cluster cannot be used in paths and in the name of a unit.</exception>
     public string FileOf(string scope) => PlainName().IsMatch(scope)
         ? choices.File ?? $"{AgentService.ConfigurationDirectory}/{scope}.yml"
-        : throw new CliException($"'{scope}' cannot be used as the name of the cluster. Use up to 50 letters, digits, '-', '_' and '.'.", 2);
+        : throw new CliException($"'{InputLimits.Brief(scope)}' cannot be used as the name of the cluster. Use up to 50 letters, digits, '-', '_' and '.'.", 2);
 
     /// <summary>An agent that inherits PATRONI_* variables would use other directories and passwords than the checked ones.</summary>
     /// <exception cref="CliException">A variable sets more than the log or the tags.</exception>
@@ -78,10 +78,10 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     {
         if (choices.BinDirectory is { } given)
         {
-            return await Installation.ReadAsync(given, cancellation)
-                ?? throw new CliException($"--bin-dir: {given}/postgres cannot be run. Name a directory such as /usr/lib/postgresql/17/bin.", 2);
+            return await User.RunAsync(() => Installation.ReadAsync(given, cancellation))
+                ?? throw new CliException($"--bin-dir: {given}/postgres cannot be run by {User.Name}. Name a directory such as /usr/lib/postgresql/17/bin.", 2);
         }
-        IReadOnlyList<Installation> all = await Installation.FindAsync(cancellation);
+        IReadOnlyList<Installation> all = await User.RunAsync(() => Installation.FindAsync(cancellation));
         Installation[] suitable = [.. all.Where(one => one.Major == (major ?? one.Major)).DistinctBy(static one => (one.Major, one.Minor))];
         if (suitable.Length == 0)
         {
@@ -153,7 +153,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         foreach (string directory in new[] { node.Raft.DataDirectory, node.Postgresql?.DataDirectory, node.Postgresql?.StateDirectory }.OfType<string>())
         {
             if (MountTable.Host.FindUnmounted(directory) is { } point) throw new CliException($"{point} is not mounted. Mount it, and repeat the command.");
-            User.CreateDirectory(directory);
+            if (!Directory.Exists(directory) || IsEmpty(directory)) User.CreateDirectory(directory);
             if (!await User.RunAsync(() => Task.FromResult(HostCalls.MayWrite(directory))))
                 throw new CliException($"The user {User.Name} cannot write to {directory}. Check the permissions of that directory and of its parents.");
         }
@@ -180,7 +180,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     /// <exception cref="CliException">The file is invalid, or describes another node than the options do.</exception>
     public NodeConfiguration Load(string file, string? scope)
     {
-        ConfigurationResult result = ConfigurationLoader.Load(new() { Path = file, Environment = ConfigurationRequest.ProcessEnvironment() });
+        ConfigurationResult result = User.Load(new() { Path = file, Environment = ConfigurationRequest.ProcessEnvironment() });
         NodeConfiguration node = result.Configuration
             ?? throw new CliException($"{file} exists, and is not changed. Correct it, or move it away:\n  {string.Join("\n  ", result.Problems)}");
         (string Option, object? Wanted, object? Actual)[] settings =

@@ -47,14 +47,15 @@ internal static class NodeFile
     /// <param name="plan">The node.</param>
     /// <param name="join">The REST APIs for <c>raft.join</c>.</param>
     /// <param name="shared">The other settings. They win over the node's.</param>
-    public static string Render(NodePlan plan, IEnumerable<string> join, SettingMap shared)
+    /// <param name="wildcard">A wildcard on which PostgreSQL listens instead of the node's address.</param>
+    public static string Render(NodePlan plan, IEnumerable<string> join, SettingMap shared, string? wildcard = null)
     {
         SettingMap raft = Map(("self_addr", Text(plan.At(plan.RaftPort))), ("data_dir", Text(plan.RaftDirectory)), ("join", List(join)));
         SettingMap document = Map(
             ("scope", Text(plan.Scope)), ("name", Text(plan.Name)),
             ("restapi", Map(("listen", Text(plan.At(plan.ApiPort))), ("connect_address", Text(plan.At(plan.ApiPort))))),
             ("raft", plan.Postgres is null ? raft.With("witness", Flag(true)) : raft));
-        if (plan.Postgres is { } postgres) document = document.With("postgresql", PostgresSection(plan, postgres));
+        if (plan.Postgres is { } postgres) document = document.With("postgresql", PostgresSection(plan, postgres, wildcard));
         document = document.Merge(shared);
 
         var text = new StringBuilder("# Configuration of a patroni-raft node. This file contains passwords.\n"
@@ -68,11 +69,12 @@ internal static class NodeFile
         return text.ToString();
     }
 
-    private static SettingMap PostgresSection(NodePlan plan, PostgresPlan postgres)
+    private static SettingMap PostgresSection(NodePlan plan, PostgresPlan postgres, string? wildcard)
     {
         string own = plan.At(postgres.Port);
+        string listen = wildcard is not null ? $"{wildcard}:{postgres.Port}" : new HostPort(plan.Address, 0).IsLoopback ? own : $"127.0.0.1,{own}";
         SettingMap section = Map(
-            ("listen", Text(new HostPort(plan.Address, 0).IsLoopback ? own : $"127.0.0.1,{own}")), ("connect_address", Text(own)),
+            ("listen", Text(listen)), ("connect_address", Text(own)),
             ("data_dir", Text(postgres.DataDirectory)), ("bin_dir", Text(postgres.BinDirectory)),
             ("pgpass", Text(Path.Combine(postgres.DataDirectory + ".agent", "pgpass"))));
         return postgres.SocketDirectory is { } socket ? section.With("parameters", Map(("unix_socket_directories", Text(socket)))) : section;

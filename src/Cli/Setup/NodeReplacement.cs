@@ -1,5 +1,6 @@
 using System.Globalization;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
@@ -60,15 +61,17 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         if (node.Postgresql is { } local && Machine.IsEmpty(local.DataDirectory))
         {
             string programs = Path.GetDirectoryName(AgentSettings.ForPostgres(node, DynamicConfiguration.Default).Binary("postgres")) ?? "";
-            installed = (await Installation.ReadAsync(programs, cancellation)
+            installed = (await machine.User.RunAsync(() => Installation.ReadAsync(programs, cancellation))
                 ?? throw new CliException($"postgres cannot be run in {programs}. Install PostgreSQL, or correct postgresql.bin_dir."),
                 (await cluster.SourceAsync(self.Name, cancellation)).Needs);
         }
 
+        Finding[] machineFindings = await new MachineChecks(machine, service).RunAsync(MachineNeeds.Of(node), cancellation);
         await service.StopAsync(cancellation);
         try
         {
-            await new JoinChecks(inspector, self, others).RequireAsync(installed, isPostgresPortHeld: installed is null, ignored, terminal, cancellation);
+            await new JoinChecks(inspector, self, others, machineFindings)
+                .RequireAsync(installed, isPostgresPortHeld: installed is null, ignored, terminal, cancellation);
         }
         catch (CliException) when (own is not null)
         {

@@ -1,6 +1,7 @@
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
 
@@ -44,7 +45,7 @@ internal static class TokenIssuer
     /// <exception cref="CliException">The file has other content than an earlier token.</exception>
     public static void RequireReplaceable(string? path)
     {
-        if (path is not null && (Directory.Exists(path) || (DurableFile.LengthOf(path) > 0 && JoinToken.Parse(DurableFile.Tail(path, 4096)) is null)))
+        if (Path.Exists(path) && (RegularFile.SizeOf(path) is not { } size || (size > 0 && JoinToken.Parse(DurableFile.Tail(path, 4096)) is null)))
             throw new CliException($"--token-file: {path} exists and is not a token file. Choose another path.", 2);
     }
 

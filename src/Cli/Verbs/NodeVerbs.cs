@@ -128,7 +128,7 @@ internal static class NodeVerbs
     private static NodeConfiguration? Load(
         ConfigurationRequest request, Terminal terminal, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further, bool warns = false)
     {
-        var (result, problems) = Judge(request, further);
+        var (result, problems) = Judge(request, further, isAgent: !warns);
         // A node that starts writes these to its log instead.
         if (warns && result.Configuration is { } node)
         {
@@ -162,9 +162,19 @@ internal static class NodeVerbs
 
     /// <summary>Reads a configuration, and names everything that is wrong with it on this machine.</summary>
     internal static (ConfigurationResult Result, IReadOnlyList<ConfigurationProblem> Problems) Judge(
-        ConfigurationRequest request, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further)
+        ConfigurationRequest request, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further, bool isAgent = false)
     {
         var result = ConfigurationLoader.Load(request);
+        // The checks run PostgreSQL's programs, which the agent's user may be able to replace.
+        if (isAgent || result.Configuration is not { IsWitness: false } node || AgentUser.Of(node) is not { IsRoot: true } user) return Check(result, further);
+        result = user.Load(request);
+        var (seen, problems) = user.Run(() => Check(result, further));
+        return (problems.Count == 0 ? seen : seen with { Notices = [.. seen.Notices, $"the checks ran as the user {user.Name}"] }, problems);
+    }
+
+    private static (ConfigurationResult, IReadOnlyList<ConfigurationProblem>) Check(
+        ConfigurationResult result, Func<NodeConfiguration, IReadOnlyList<ConfigurationProblem>> further)
+    {
         if (result.Configuration is not { } read) return (result, result.Problems);
         List<ConfigurationProblem> problems = [.. HostChecks.Check(read), .. further(read)];
         List<string> notices = [.. result.Notices, .. UserCommands.NotesOf(read)];

@@ -1,6 +1,7 @@
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
 
-namespace Patroni.Raft.Cli.Setup;
+namespace Patroni.Raft.Cli;
 
 /// <summary>The user of the agent: postgres if the command runs as root, and otherwise the caller.</summary>
 internal sealed class AgentUser
@@ -11,6 +12,17 @@ internal sealed class AgentUser
     /// <exception cref="CliException">The command runs as root, and the user postgres does not exist.</exception>
     public AgentUser() => account = !Environment.IsPrivilegedProcess ? null : Account.Find("postgres")
         ?? throw new CliException("The user postgres does not exist. Install PostgreSQL or the patroni-raft package first.");
+
+    private AgentUser(Account? account) => this.account = account;
+
+    /// <summary>The user for an existing configuration. The file's owner chooses the programs, and must gain no other user's rights by that.</summary>
+    public static AgentUser Of(NodeConfiguration node)
+    {
+        if (!Account.IsRootNow) return new(null);
+        (Account? author, Account? running) = (Account.OwnerOf(node.Source), Account.OwnerOf(node.Raft.DataDirectory));
+        bool isOperatorsDraft = author != running && author?.Name == Environment.GetEnvironmentVariable("SUDO_USER");
+        return new((isOperatorsDraft ? null : author) ?? Account.Find("postgres") ?? running ?? author ?? Account.Find("nobody"));
+    }
 
     public bool IsRoot => account is not null;
 
@@ -34,14 +46,27 @@ internal sealed class AgentUser
         return true;
     });
 
+    /// <inheritdoc cref="RunAsync{T}"/>
+    public T Run<T>(Func<T> work) => RunAsync(() => Task.FromResult(work())).GetAwaiter().GetResult();
+
+    /// <summary>Reads a configuration in which ~ is this user's home directory.</summary>
+    public ConfigurationResult Load(ConfigurationRequest request)
+    {
+        if (account is null) return ConfigurationLoader.Load(request);
+        string? own = Environment.GetEnvironmentVariable("HOME");
+        Environment.SetEnvironmentVariable("HOME", account.Home);
+        ConfigurationResult result = ConfigurationLoader.Load(request);
+        Environment.SetEnvironmentVariable("HOME", own);
+        return result;
+    }
+
     public void Become() => account?.Become();
 
     public void Own(string path) => account?.Own(path);
 
-    /// <summary>Creates a directory and its missing parents for the agent. An existing directory is taken only if it is empty.</summary>
+    /// <summary>Creates a directory and its missing parents for the agent. An existing directory changes its owner.</summary>
     public void CreateDirectory(string path)
     {
-        if (Directory.Exists(path) && !Machine.IsEmpty(path)) return;
         CreateMissing(path);
         Own(path);
     }
