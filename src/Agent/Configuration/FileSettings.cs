@@ -6,14 +6,14 @@ namespace Patroni.Raft.Agent.Configuration;
 internal static class FileSettings
 {
     /// <summary>A major upgrade follows these paths itself, or keeps the directory that they name.</summary>
-    private static readonly string[] Omitted = ["data_dir", "config_dir", "bin_dir", "nodes", "dcs", "parameters", "recovery_conf", "pg_hba"];
+    private static readonly string[] Omitted = ["data_dir", "config_dir", "bin_dir", "pgpass", "nodes", "dcs", "parameters", "recovery_conf", "pg_hba"];
 
     /// <summary>The values by key. A path that the file gives as a relative one is also listed as the agent resolves it.</summary>
     public static KeyValuePair<string, string>[] Of(NodeConfiguration node, DynamicConfiguration dynamic)
     {
         (string Key, string? Path)[] resolved =
         [
-            ("the command line of the agent", node.Source), ("postgresql.pgpass", node.Postgresql?.PgPass),
+            ("the command line of the agent", node.Source),
             ("restapi.certfile", node.RestApi.CertFile), ("restapi.keyfile", node.RestApi.KeyFile), ("restapi.cafile", node.RestApi.CaFile),
             ("raft.tls.certfile", node.Raft.Tls?.CertFile), ("raft.tls.keyfile", node.Raft.Tls?.KeyFile), ("raft.tls.cafile", node.Raft.Tls?.CaFile),
         ];

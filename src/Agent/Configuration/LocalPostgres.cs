@@ -110,6 +110,9 @@ public sealed record LocalPostgres
             DataDirectory = data,
             ConfigDirectory = record.Map(own.ConfigDirectory),
             StateDirectory = own.StateDirectory == own.DataDirectory + ".agent" ? data + ".agent" : own.StateDirectory,
+            PgPass = Path.GetDirectoryName(own.PgPass) is var place && (place == own.DataDirectory || place == own.DataDirectory + ".agent")
+                ? data + own.PgPass[own.DataDirectory.Length..]
+                : own.PgPass,
             BinDirectory = own.BinDirectory is { } programs ? record.Map(programs) : record.Paths.GetValueOrDefault(UpgradeRecord.SearchPath),
         };
     }

@@ -90,6 +90,7 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
         Directory.CreateDirectory(node.Directory);
         File.WriteAllText(authority, certificate.ExportCertificatePem());
         cluster.Document["postgresql"]!["authentication"]!["replication"]!["sslrootcert"] = authority;
+        cluster.Section(node)["pgpass"] = node.DataDirectory + ".agent/pgpass";
         cluster.WriteFile();
         await cluster.FormAndRunAsync(async () =>
         {
@@ -113,8 +114,10 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
 
             File.CreateSymbolicLink(Path.Combine(node.DataDirectory, "ca.crt"), inside);
             await IncludeAsync("ca.crt");
+            File.AppendAllText(node.DataDirectory + ".agent/pgpass", "");
             Assert.DoesNotContain("differs", (await cluster.UpgradeAsync(0, "--to", "17", "--no-reserve")).Output);
             await cluster.UpgradeAsync(0, "finish");
+            Assert.Empty(Directory.GetDirectories(Path.Combine(node.Directory, "15")));
             Assert.Equal(File.ReadAllText(authority), await node.SqlAsync("SELECT pg_read_file(current_setting('ssl_ca_file'))"));
         });
     }
