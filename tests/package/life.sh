@@ -2,6 +2,7 @@
 # Sourced by run: the life of a tuned Debian server, from its adoption to the removal of the old cluster after a major upgrade.
 
 # as_root_on HOST: runs the script on standard input.
+# shellcheck disable=SC2016 # The remote shell reads the script.
 as_root_on() { as_client ssh -F "$dir/ssh_config" "$1" 'cd / && sudo bash -eu -c "$(cat)"'; }
 sql() { as_client ssh -F "$dir/ssh_config" "$1" "cd / && sudo -u postgres /usr/lib/postgresql/$postgres/bin/psql -XAtq -v ON_ERROR_STOP=1 shop" <<<"$2"; }
 answers() { as_client curl -q --noproxy '*' -sf -m 5 -o /dev/null "http://$(address "$1"):8008/$2"; }
