@@ -56,6 +56,8 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         try
         {
             long counted = Interlocked.Read(ref answers);
+            // The probes pause during a restart, and the new postmaster gets the full time for a slow login.
+            unansweredSinceMs = null;
             while (order is { } now)
             {
                 PortProbe result = await ProbeAsync(now, counted);
