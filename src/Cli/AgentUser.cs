@@ -24,6 +24,9 @@ internal sealed class AgentUser
         return new((isOperatorsDraft ? null : author) ?? Account.Find("postgres") ?? running ?? author ?? Account.Find("nobody"));
     }
 
+    /// <summary>The owner of a path if the command runs as root, and otherwise the caller.</summary>
+    public static AgentUser OwnerOf(string path) => new(Account.IsRootNow ? Account.OwnerOf(path) : null);
+
     public bool IsRoot => account is not null;
 
     public string Name => account?.Name ?? Environment.UserName;

@@ -55,9 +55,17 @@ internal sealed partial record ExistingServer(string DataDirectory, string[]? De
             return;
         }
         // A major upgrade carries this file over, so "disabled" also keeps the unit of the next version from starting the server.
-        string text = isAdopted ? "# patroni-raft manages this server.\ndisabled\n"
-            : AutomaticStart().Replace(DurableFile.TryRead(StartFile) ?? "auto\n", "manual");
-        await File.WriteAllTextAsync(StartFile, text, cancellation);
+        bool Write()
+        {
+            if (!HostCalls.MayWrite(Path.GetDirectoryName(StartFile)!)) return false;
+            string text = isAdopted ? "# patroni-raft manages this server.\ndisabled\n"
+                : AutomaticStart().Replace(DurableFile.TryRead(StartFile) ?? "auto\n", "manual");
+            DurableFile.Write(StartFile, text, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
+            return true;
+        }
+        // The owner of the directory can replace the file with a link, which root must not follow.
+        if (!AgentUser.OwnerOf(Path.GetDirectoryName(StartFile)!).Run(Write))
+            throw new CliException($"{StartFile} cannot be changed. Check the permissions of its directory, and repeat the command with sudo.");
         if (AgentService.HasSystemd) await MustAsync("systemctl", ["daemon-reload"], cancellation);
     }
 

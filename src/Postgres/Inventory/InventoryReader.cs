@@ -49,8 +49,9 @@ public static class InventoryReader
         await using NpgsqlCommand command = new(sql, connection);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
         List<string[]> rows = [];
-        while (await reader.ReadAsync(cancellation))
-            rows.Add([.. Enumerable.Range(0, reader.FieldCount).Select(column => reader.IsDBNull(column) ? "" : reader.GetString(column))]);
+        // The server does not check the encoding of its configuration files.
+        string Text(int column) => reader.IsDBNull(column) ? "" : Encoding.UTF8.GetString(reader.GetFieldValue<byte[]>(column));
+        while (await reader.ReadAsync(cancellation)) rows.Add([.. Enumerable.Range(0, reader.FieldCount).Select(Text)]);
         return rows;
     }
 

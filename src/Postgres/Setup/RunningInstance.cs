@@ -48,7 +48,9 @@ public sealed record RunningInstance
             if (await ColumnAsync(connection, "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = current_user AND rolsuper", cancellation) is [])
                 return (null, $"{target.User.Username} is not a superuser; connect as a superuser, so that all settings can be read");
             var all = await ServerSetting.ReadAllAsync(connection, cancellation);
-            var settings = ServerParameters.Of(from entry in all where entry.Value.IsSet select KeyValuePair.Create(entry.Key, entry.Value.Value));
+            // A value that is not valid UTF-8 stays in the server's own file.
+            var settings = ServerParameters.Of(all.Where(static entry => entry.Value.IsSet && !entry.Value.Value.Contains('\uFFFD'))
+                .Select(static entry => KeyValuePair.Create(entry.Key, entry.Value.Value)));
             var always = await PairsAsync(connection,
                 $"SELECT name, pg_catalog.current_setting(name) FROM pg_catalog.pg_settings WHERE name IN "
                     + $"({string.Join(", ", AlwaysAsked.Select(static name => $"'{name}'"))})", cancellation);
