@@ -6,7 +6,8 @@ namespace Patroni.Raft.Agent.Configuration;
 internal static class FileSettings
 {
     /// <summary>A major upgrade follows these paths itself, or keeps the directory that they name.</summary>
-    private static readonly string[] Omitted = ["data_dir", "config_dir", "bin_dir", "pgpass", "nodes", "dcs", "parameters", "recovery_conf", "pg_hba"];
+    private static readonly string[] Omitted =
+        ["data_dir", "config_dir", "bin_dir", "pgpass", "nodes", "dcs", "parameters", "base_parameters", "recovery_conf", "pg_hba"];
 
     /// <summary>The values by key. A path that the file gives as a relative one is also listed as the agent resolves it.</summary>
     public static KeyValuePair<string, string>[] Of(NodeConfiguration node, DynamicConfiguration dynamic)

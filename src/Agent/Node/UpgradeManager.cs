@@ -128,6 +128,7 @@ internal sealed partial class UpgradeManager
             case UpgradeJob.Compare:
                 return await UpgradeInventory.CompareAsync(instance.Settings, record, state, cancellation);
             case UpgradeJob.Confirm:
+                ReserveLogins.Check(AgentSettings.ForPostgres(voter.Configuration.Current, state.Settings));
                 DirectoryState found = await DataDirectory.InspectAsync(instance.Settings, cancellation);
                 if (found is not DirectoryState.Valid valid) throw new IOException(found.Describe());
                 return valid.Control.SystemIdentifier == state.Upgrade!.OldSystem ? "" : throw new IOException("it no longer has the data of the old version");

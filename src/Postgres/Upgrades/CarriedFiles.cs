@@ -23,7 +23,16 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
     public static bool Carries(string name) => name is DataIncarnation.FileName || !(OfServer.Contains(name) || Transient().IsMatch(name));
 
     /// <summary>Fills a data directory.</summary>
-    public void OfData(string from, string to) => Carry(from, to, static entry => Carries(entry.Name));
+    public void OfData(string from, string to)
+    {
+        Carry(from, to, static entry => Carries(entry.Name) || entry is DirectoryInfo { Extension: ".tmp" });
+        // Operators link this directory to another disk.
+        (string own, string staged) = (Path.Combine(from, "base", "pgsql_tmp"), Path.Combine(to, "base", "pgsql_tmp"));
+        if (new FileInfo(own).LinkTarget is not { } link || !Directory.Exists(Path.Combine(to, "base"))) return;
+        if (new FileInfo(staged).LinkTarget is not null) return;
+        LiveData.TryDelete(staged, from);
+        File.CreateSymbolicLink(staged, Retarget(link, Path.Combine(from, "base")));
+    }
 
     /// <summary>Fills a separate configuration directory.</summary>
     public void OfConfiguration(string from, string to) => Carry(from, to, static entry => !Transient().IsMatch(entry.Name));

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Npgsql;
+using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.Postgres.Status;
 
 namespace Patroni.Raft.Postgres.Upgrades;
@@ -15,7 +16,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
     /// <summary>The databases that use each extension.</summary>
     public SortedDictionary<string, List<string>> Extensions { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The libraries of functions and of logical slots.</summary>
+    /// <summary>The libraries of functions, of logical slots and of sessions.</summary>
     public SortedSet<string> Modules { get; } = new(StringComparer.Ordinal);
 
     /// <summary>One example of each option of a table column, as <c>name=value</c>.</summary>
@@ -25,6 +26,9 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
 
     /// <summary>The replication origins that belong to no subscription.</summary>
     public SortedSet<string> Origins { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The user's objects in system schemas, which pg_dump leaves out.</summary>
+    public List<(string Name, bool HasRows)> Omitted { get; } = [];
 
     /// <summary>The objects whose options name the data directory.</summary>
     public SortedSet<string> NamingData { get; } = new(StringComparer.Ordinal);
@@ -58,6 +62,15 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             UNION SELECT 'option', min(o) FROM pg_attribute JOIN pg_class c ON c.oid = attrelid, unnest(attoptions) o
                 WHERE c.oid >= 16384 AND relkind IN ('r', 'p', 'm') AND relpersistence <> 't' GROUP BY split_part(o, '=', 1)
             UNION SELECT 'module', plugin::text FROM pg_replication_slots WHERE plugin IS NOT NULL
+            UNION SELECT 'module', btrim(library, ' "') FROM (SELECT unnest(setconfig) FROM pg_db_role_setting
+                UNION SELECT name || '=' || setting FROM pg_file_settings WHERE applied) s (line),
+                unnest(string_to_array(substring(line FROM '^session_preload_libraries=(.*)'), ',')) library WHERE btrim(library, ' "') <> ''
+            UNION SELECT kind, pg_describe_object(o.tableoid, o.oid, 0) FROM (SELECT 'omitted', tableoid, oid, pronamespace FROM pg_proc
+                UNION ALL SELECT 'omitted', tableoid, oid, oprnamespace FROM pg_operator
+                UNION ALL SELECT CASE relkind WHEN 'r' THEN 'omitted table' ELSE 'omitted' END, tableoid, oid, relnamespace FROM pg_class
+                    WHERE relkind IN ('r', 'v', 'm', 'S')) o (kind, tableoid, oid, schema) JOIN pg_namespace n ON n.oid = schema
+                WHERE o.oid >= 16384 AND n.oid < 16384 AND nspname IN ('pg_catalog', 'information_schema')
+                    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = o.tableoid AND objid = o.oid AND deptype IN ('e', 'i'))
             UNION SELECT 'origin', roname FROM pg_replication_origin WHERE roname !~ '^pg_'
             UNION SELECT 'naming', name FROM (SELECT 'the subscription ' || subname, subconninfo FROM pg_subscription
                 UNION SELECT 'the foreign server ' || srvname, srvoptions::text FROM pg_foreign_server
@@ -76,6 +89,8 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             cluster.ColumnOptions.UnionWith(facts["option"]);
             cluster.Origins.UnionWith(facts["origin"]);
             cluster.NamingData.UnionWith(facts["naming"]);
+            cluster.Omitted.AddRange(rows.Where(static row => row[0] is "omitted" or "omitted table")
+                .Select(row => ($"the {row[1]} in the database {database}", row[0] == "omitted table")));
             cluster.Databases.Add(database);
             cluster.Relations += facts["relations"].Sum(long.Parse);
             cluster.LargeObjects += facts["objects"].Sum(long.Parse);
@@ -98,11 +113,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
         {
             await using LocalServer server = LocalServer.Of(settings, QueryLimit);
             await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
-            await using var command = new NpgsqlCommand(sql, connection);
-            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
-            List<string[]> rows = [];
-            while (await reader.ReadAsync(cancellation)) rows.Add([.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetString)]);
-            return rows;
+            return await InventoryReader.RowsAsync(connection, sql, cancellation);
         }
         catch (Exception error) when (InstanceCommands.IsExpected(error) && !cancellation.IsCancellationRequested)
         {

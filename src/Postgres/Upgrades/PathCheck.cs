@@ -22,12 +22,8 @@ internal sealed class PathCheck(UpgradeLayout layout, bool moves)
         if (name.EndsWith("file", StringComparison.Ordinal) && Path.GetFullPath(value, layout.Data) is var full && File.Exists(full)
             && !CarriedFiles.Carries(Path.GetRelativePath(layout.Data, full).Split('/')[0]))
             return $"{name} names {full}, which pg_upgrade does not keep. Move the file out of the data directory";
-        if (!moves) return null;
-        if (value.StartsWith("../", StringComparison.Ordinal)) return $"{name} is relative to the data directory, which moves. Use an absolute path in {file}";
-        bool isTranslated = CarriedFiles.IsConfiguration(file)
-            && (LiveData.Contains(layout.Data, file) || LiveData.Contains(layout.Old.EffectiveConfigDir, file));
-        return PathsIn(value).Any(path => IsIn(layout.Data, path) && !(isTranslated && UpgradeLayout.Mention(layout.Data).IsMatch(path)))
-            ? $"{name} names a path in {layout.Data}, which moves. In {file}, use a path that is relative to the data directory, or outside of it"
+        return moves && PathsIn(value).Any(path => IsIn(layout.Data, path) && !UpgradeLayout.Mention(layout.Data).IsMatch(path))
+            ? $"{name} leads through a symbolic link into {layout.Data}, which moves. In {file}, use a path that is relative to the data directory"
             : null;
     }
 

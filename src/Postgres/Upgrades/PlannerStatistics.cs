@@ -17,16 +17,22 @@ internal static class PlannerStatistics
         List<string> findings = ["the planner statistics are rebuilt"];
         // Before version 18, ANALYZE of a partitioned table includes all levels below it.
         await foreach ((string database, List<string[]> tables) in OldCluster.QueryEachAsync(settings, $"""
-            SELECT format('%I.%I', nspname, relname), relkind::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+            SELECT CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN encode(convert_to(format('%I.%I', nspname, relname), 'SQL_ASCII'), 'escape')
+                ELSE format('%I.%I', nspname, relname) END, relkind::text, c.oid::text
+            FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
             WHERE c.oid >= 16384 AND relkind IN ({kinds}) AND relpersistence <> 't' AND (relkind <> 'p' OR NOT relispartition OR {major} >= 18)
-                AND (relkind IN ('r', 'm') OR NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid))
+                AND (relkind IN ('r', 'm') OR NOT EXISTS (SELECT FROM pg_statistic WHERE starelid = c.oid)
+                    OR c.oid IN (SELECT stxrelid FROM pg_statistic_ext))
             ORDER BY relkind = 'f', 1
             """, cancellation))
         {
             foreach (string[] table in tables)
             {
                 await using LocalServer server = LocalServer.Of(settings with { Database = database }, table[1] == "f" ? ForeignLimit : null);
-                if (await AnalyzeAsync(server, major >= 18 ? $"ONLY {table[0]}" : table[0], cancellation) is { } cause)
+                // The name may not be valid in the agent's encoding, and the table may have been dropped meanwhile.
+                string sql = $"DO $$ BEGIN EXECUTE (SELECT coalesce(min('ANALYZE {(major >= 18 ? "ONLY " : "")}' || oid::regclass), '') "
+                    + $"FROM pg_class WHERE oid = {table[2]}); END $$";
+                if (await AnalyzeAsync(server, sql, cancellation) is { } cause)
                     findings.Add($"in the database {database}, {table[0]} was not fully analyzed ({cause}). Run ANALYZE on it to see the cause");
             }
         }
@@ -34,20 +40,20 @@ internal static class PlannerStatistics
     }
 
     /// <summary>Returns the code of the error or warning, or null. Its text can quote a row, and findings are public.</summary>
-    private static async Task<string?> AnalyzeAsync(LocalServer server, string table, CancellationToken cancellation)
+    private static async Task<string?> AnalyzeAsync(LocalServer server, string sql, CancellationToken cancellation)
     {
         await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
         string? warning = null;
         connection.Notice += (_, said) => warning ??= said.Notice.InvariantSeverity == "WARNING" ? "warning" : null;
         try
         {
-            await using var command = new NpgsqlCommand($"SET client_min_messages = warning; ANALYZE {table}", connection);
+            await using var command = new NpgsqlCommand($"SET client_min_messages = warning; {sql}", connection);
             await command.ExecuteNonQueryAsync(cancellation);
             return warning;
         }
         catch (PostgresException error)
         {
-            return error.SqlState == PostgresErrorCodes.UndefinedTable && error.Where is null ? null : $"SQLSTATE {error.SqlState}";
+            return $"SQLSTATE {error.SqlState}";
         }
     }
 

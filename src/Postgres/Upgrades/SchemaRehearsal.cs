@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
@@ -8,7 +9,7 @@ namespace Patroni.Raft.Postgres.Upgrades;
 
 /// <summary>
 /// Copies the schema of the running primary into the staged cluster, with the commands that pg_upgrade uses (dump.c, pg_upgrade.c).
-/// <c>pg_upgrade --check</c> omits this step. Tablespaces are left out, so nothing is written beside the primary's files.
+/// <c>pg_upgrade --check</c> omits this step. The tablespaces get scratch locations, so nothing is written beside the primary's files.
 /// </summary>
 internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade tool, OldCluster cluster, int to)
 {
@@ -21,6 +22,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
     {
         Directory.CreateDirectory(dumps, UpgradeLayout.OwnerOnly);
         await DumpAsync(cancellation);
+        RelocateTablespaces();
         // The path of a socket is limited to about 100 bytes.
         DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
         try
@@ -43,7 +45,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         PostgresAddress address = LocalServer.RunningAddress(layout.Old, layout.Old.Superuser);
         using var login = new ToolLogin(layout.Old, cluster.InstallUser);
         string[] common = [$"--host={address.Host}", $"--port={address.Port}", $"--username={layout.Old.Superuser.Username}", "--no-password",
-            "--binary-upgrade", "--quote-all-identifiers", "--no-tablespaces", "--no-sync", "--lock-wait-timeout=60000"];
+            "--binary-upgrade", "--quote-all-identifiers", "--no-sync", "--lock-wait-timeout=60000"];
         string[] content = to >= 18 ? ["--no-data", "--sequence-data", "--statistics"] : ["--schema-only"];
         await RunAsync("pg_dumpall", [.. common, "--globals-only", $"--file={dumps}/globals"], login.Environment, "cannot dump the roles", cancellation);
         await EachAsync(cluster.Databases, (database, stop) => RunAsync("pg_dump", [.. common, .. content, "--format=custom", $"--file={DumpOf(database)}",
@@ -62,10 +64,22 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         await EachAsync(cluster.Databases.Except(["template1"]), RestoreOneAsync, cancellation);
 
         Task RestoreOneAsync(string database, CancellationToken cancellation) => RunAsync("pg_restore",
-            [.. common, "--create", "--exit-on-error", "--no-tablespaces", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
+            [.. common, "--create", "--exit-on-error", $"--dbname={(database == "template1" ? "postgres" : "template1")}",
             .. database is "template1" or "postgres" ? new[] { "--clean" } : [],
             .. to >= 17 ? new[] { $"--transaction-size={1000 / PgUpgrade.Jobs}" } : [], DumpOf(database)],
             session, $"PostgreSQL {to} cannot restore the schema of the database {database}. Change or drop the object, and run the check again", cancellation);
+    }
+
+    /// <summary>The text is Latin-1, so that every byte is kept.</summary>
+    private void RelocateTablespaces()
+    {
+        string file = Path.Combine(dumps, "globals");
+        File.WriteAllText(file, Tablespace().Replace(File.ReadAllText(file, Encoding.Latin1), statement =>
+        {
+            Directory.CreateDirectory(Path.Combine(dumps, $"{statement.Index}"));
+            // A backend works in its data directory, whose own path may not be valid in the dump's encoding.
+            return $"{statement.Groups[1].Value}'/proc/self/cwd/{Path.GetFileName(dumps)}/{statement.Index}'";
+        }), Encoding.Latin1);
     }
 
     private string DumpOf(string database) => Path.Combine(dumps, $"{cluster.Databases.IndexOf(database)}.dump");
@@ -104,4 +118,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
 
     [GeneratedRegex(@"\b(CREATE|ALTER) [A-Z ]+(""[^""]*""\.?)+")]
     private static partial Regex Created();
+
+    [GeneratedRegex("""^(CREATE TABLESPACE (?:"[^"]*")+ OWNER (?:"[^"]*")+ LOCATION ) ?E?(?:'[^']*')+""", RegexOptions.Multiline)]
+    private static partial Regex Tablespace();
 }

@@ -103,6 +103,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         // A service manager reacts to the stop by running its own stop command, which must end before the path is in use again.
         await DebianClusters.SetAsideAsync(unused);
         inventory.Save(UpgradeInventory.FileOf(Old));
+        ReserveLogins.Save(Old);
         if (!cluster.IsStandby)
         {
             await tool.InitializeAsync(control, cluster, cancellation);
@@ -113,6 +114,10 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
 
     private async Task CheckPrimaryAsync(PgUpgrade tool, OldCluster cluster, DynamicConfiguration dynamic, CancellationToken cancellation)
     {
+        foreach ((string name, bool hasRows) in cluster.Omitted)
+            (hasRows ? problems : findings).Add($"{name} would be lost, because it is in a system schema. Move it with ALTER ... SET SCHEMA");
+        Conclude();
+        if (cluster.Settings.GetValueOrDefault("track_commit_timestamp").Value == "on") findings.Add("the commit timestamps of existing rows are lost");
         findings.AddRange(cluster.Origins.Select(static origin => $"the replication origin {origin} and its position are lost"));
         if (from < EnforcedParameters.DoubledLocksMajor && to >= EnforcedParameters.DoubledLocksMajor
             && dynamic.Postgresql.Parameters.TryGetValue(EnforcedParameters.MaxLocks, out string? locks))
@@ -135,7 +140,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         {
             if (cluster != config && cluster != Path.GetDirectoryName(Old.CustomConf) && DirectoryAccess.WhyNotWritten(cluster) is null) continue;
             problems.Add($"{cluster} would still name the data, so removing the old package would delete the new database. The agent moves a "
-                + $"config_dir only if its path has the version {from}, {Environment.UserName} can write there, and no parameter or custom_conf names it. "
+                + $"config_dir only if its path has the version {from}, {Environment.UserName} can write there, and no setting or relative include depends on it. "
                 + "Correct that, or move the directory to a path without a version and change those settings and postgresql.config_dir");
         }
     }

@@ -63,7 +63,8 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
         string? config = Old.ConfigDir is { } own ? Path.TrimEndingDirectorySeparator(own) : null;
         string settings = string.Join('\n', [.. Old.Parameters.Values, .. Old.AsPrimary.Parameters.Values, .. Old.AsReplica.Parameters.Values,
             .. Old.RecoveryConf.Values, .. Old.PgHba, Old.CustomConf ?? "", Old.CustomConf is { } custom ? UserFileTrial.Read(custom) : ""]);
-        bool CanMove(string path, string mentions) => Versioned(path, from, to) is var next && next != path
+        var files = new IncludedFiles(Old);
+        bool CanMove(string path, string mentions) => Versioned(path, from, to) is var next && next != path && !files.Pin(path, isData: path == Data)
             && !mentions.Contains(path, StringComparison.Ordinal) && DirectoryAccess.WhyNotWritten(Path.GetDirectoryName(next)!) is null;
 
         if (config is not null && !CanMove(config, settings)) settings += UserFileTrial.Read(new UserFiles(Old).Present);

@@ -51,7 +51,8 @@ internal sealed class UpgradeRollbackPlanner() : OperationPlanner<UpgradeRollbac
         long written = Lsn.Lag(upgrade.NewCheckpoint, state.Members.Values.Where(member => member.Report.SystemIdentifier == upgrade.NewSystem)
             .Select(static member => Lsn.Max(member.Report.WriteLsn, member.Report.ReachedLsn)).DefaultIfEmpty().Max());
         string lost = string.Create(CultureInfo.InvariantCulture,
-            $"the rollback loses every write since the upgrade at {TimeText.Utc(upgrade.UnixMs)}. The cluster has written {written / 1048576d:0.#} MB of WAL since then");
+            $"the rollback loses every write since the upgrade at {TimeText.Utc(upgrade.UnixMs)}. The cluster has written {written / 1048576d:0.#} MB of WAL since then")
+            + ". Unlogged tables become empty, and the tables of subscriptions must be copied again";
         bool blocks = state.Settings is { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off };
         return new OperationPlan.Ready(ConfirmStep(Check, reserve),
         [

@@ -1,3 +1,4 @@
+using System.Text;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 using Xunit.Abstractions;
@@ -73,6 +74,12 @@ public sealed class MajorUpgradeContentTests(ITestOutputHelper output)
                 SELECT pg_create_physical_replication_slot('barman')
                 """);
             int postmaster = node.PostmasterId();
+            File.AppendAllText(Path.Combine(node.DataDirectory, "postgresql.base.conf"), "app.name = 'caf\u00e9'\n", Encoding.Latin1);
+            await node.SqlAsync("CREATE ROLE app; ALTER ROLE app SET session_preload_libraries = old_snapshot; CREATE TABLE information_schema.mine ()");
+            Assert.Contains("old_snapshot", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
+            await node.SqlAsync("DROP ROLE app");
+            Assert.Contains("information_schema.mine", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
+            await node.SqlAsync("ALTER TABLE information_schema.mine SET SCHEMA public");
 
             Printed refused = await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve");
             output.WriteLine(refused.Error);

@@ -27,6 +27,7 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
         {
             await cluster.CreateTablespaceAsync(Space);
             await cluster.Nodes[0].SqlAsync("CREATE TABLE spaced TABLESPACE space AS SELECT generate_series(1, 5000)");
+            await cluster.Nodes[0].SqlAsync("CREATE DATABASE apart TABLESPACE space");
             string[] parents = [.. cluster.DataNodes.Select(node => Path.GetDirectoryName(Space(node))!)];
             await Shell.MustAsync("chmod", ["555", .. parents]);
             try
@@ -72,6 +73,20 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
             IsOnlyCluster(first, 17);
             Assert.True(File.Exists(unused + ".unused/PG_VERSION") && !File.Exists(unused + ".unused/postmaster.pid"));
 
+            // The reserve misses a password change.
+            JsonNode login = cluster.Document["postgresql"]!["authentication"]!["replication"]!;
+            async Task ConfigureAsync(string key, string password)
+            {
+                login[key] = password;
+                cluster.WriteFile();
+                foreach (TestNode node in cluster.DataNodes) Assert.Equal(202, (await Rest.SendAsync(HttpMethod.Post, node.ApiUrl + "/reload")).Status);
+            }
+            string former = login["password"]!.ToString();
+            await first.SqlAsync($"ALTER ROLE {login["username"]} PASSWORD 'after the upgrade'");
+            await ConfigureAsync("password", "after the upgrade");
+            Assert.Contains("second_password", (await cluster.UpgradeAsync(1, "rollback")).Error);
+            await ConfigureAsync("second_password", former);
+
             await cluster.UpgradeAsync(0, "rollback");
             await cluster.AllRunAsync(15);
             foreach (TestNode node in cluster.DataNodes) IsOnlyCluster(node, 15);
@@ -109,7 +124,7 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
 
             File.WriteAllText(included, "");
             File.AppendAllText(Path.Combine(node.DataDirectory, "postgresql.base.conf"), $"include '{included}'\n");
-            await IncludeAsync(inside);
+            await IncludeAsync(File.CreateSymbolicLink(Path.Combine(node.Directory, "link.crt"), inside).FullName);
             await RefusedAsync("ssl_ca_file");
 
             File.CreateSymbolicLink(Path.Combine(node.DataDirectory, "ca.crt"), inside);

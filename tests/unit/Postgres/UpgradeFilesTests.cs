@@ -88,18 +88,7 @@ public sealed class UpgradeFilesTests : IDisposable
             else Directory.Move(step.From, step.To);
         }
 
-        var user = new Credentials { Username = "postgres" };
-        var layout = new UpgradeLayout(new PostgresSettings
-        {
-            Name = new("a"),
-            Scope = "main",
-            DataDir = data,
-            StateDirectory = data + ".agent",
-            ConnectAddress = new("a", 5432),
-            PgPass = "",
-            Superuser = user,
-            Replication = user,
-        });
+        UpgradeLayout layout = LayoutOf(data);
         VersionSwitch.Complete(new() { Stage = UpgradeStage.Switching, Steps = [.. steps], Next = UpgradeRecord.None }, layout);
         Assert.Equal(["17", "15"], new[] { data, aside }.Select(static directory => File.ReadAllText(Path.Combine(directory, "PG_VERSION"))));
         Assert.Equal([data, aside], Directory.GetDirectories(root).Order(StringComparer.Ordinal));
@@ -124,6 +113,32 @@ public sealed class UpgradeFilesTests : IDisposable
 
         Assert.Equal((isDeleted, !isDeleted), (LiveData.TryDelete(path, Path.Combine(root, "data")), Directory.Exists(path)));
     }
+
+    [Theory]
+    [InlineData("postgresql.conf", "include '../shared.conf'", "15")]
+    [InlineData("postgresql.conf", "include = 'ROOT/outer.conf'", "15")]
+    [InlineData("postgresql.auto.conf", "archive_command = 'cp %p ../archive/%f'", "15")]
+    [InlineData("pg_hba.conf", "host all @../admins all md5", "15")]
+    [InlineData("postgresql.conf", "include_dir 'conf.d' # not ../conf.d", "17")]
+    [InlineData("postgresql.conf", "ssl_key_file = 'ROOT/15/main/key'", "17")]
+    public void The_data_directory_moves_only_if_every_configured_path_can_follow(string file, string line, string version)
+    {
+        File.WriteAllText(Path.Combine(Make("15/main"), file), line.Replace("ROOT", root));
+        File.WriteAllText(Path.Combine(root, "outer.conf"), $"include '{root}/15/main/inner.conf'");
+        Assert.Equal($"{root}/{version}/main", LayoutOf($"{root}/15/main").PathsOf(15, 17).Data);
+    }
+
+    private static UpgradeLayout LayoutOf(string data) => new(new PostgresSettings
+    {
+        Name = new("a"),
+        Scope = "main",
+        DataDir = data,
+        StateDirectory = data + ".agent",
+        ConnectAddress = new("a", 5432),
+        PgPass = "",
+        Superuser = new() { Username = "postgres" },
+        Replication = new() { Username = "postgres" },
+    });
 
     private string Make(string directory) => Directory.CreateDirectory(Path.Combine(root, directory)).FullName;
 }
