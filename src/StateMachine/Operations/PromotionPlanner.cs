@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -73,10 +72,10 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (state.Leader is not { } leader) return new Wait("the cluster to have a leader");
         if (step.Name == Promote)
         {
-            string fetch = ArchivedWalRules.FormerRestoreCommand(state) is null ? "" : "fetch the archived WAL and ";
             return state.Config.Settings.IsStandbyCluster
                 ? new Fail("standby_cluster was set again in the dynamic configuration")
-                : new Wait($"{leader} to {fetch}become the primary{(state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader))}",
+                : new Wait($"{leader} to fetch and replay the remaining WAL, and to become the primary"
+                    + (state.Settings.Pause ? " (the cluster is paused)" : MemberProgress.Detail(state, leader)),
                     leader, state.Members.GetValueOrDefault(leader)?.Report.ReplayLsn ?? default);
         }
         if (step.Name == CheckArchive) return AwaitArchive(step, leader, state);

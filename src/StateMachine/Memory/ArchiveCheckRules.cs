@@ -1,9 +1,8 @@
-using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Archiving;
+namespace Patroni.Raft.StateMachine.Memory;
 
 /// <summary>
 /// Tells an unreadable WAL archive from an archive that has no more WAL. <c>restore_command</c> fails in both cases, and PostgreSQL
