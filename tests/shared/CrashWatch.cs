@@ -58,7 +58,7 @@ internal static class CrashWatch
     }
 
     /// <summary>Process IDs are reused, so signals of earlier tests do not count. An agent logs when it kills a guard that hangs.</summary>
-    private static bool IsIntended(string root, int process, int signal) => Sent.GetValueOrDefault((process, signal)) > Roots[root]
+    private static bool IsIntended(string root, int process, int signal) => Sent.GetValueOrDefault((process, signal)) > Roots.GetValueOrDefault(root)
         || (signal == ProcessControl.SigKill && Directory.Exists(root) && Directory.EnumerateFiles(root, "*.log").SelectMany(File.ReadLines)
             .Any(line => line.Contains($"The guard (process {process}) does not respond", StringComparison.Ordinal)));
 
