@@ -37,7 +37,7 @@ public sealed record InventoryItem(string Kind, string Name, string Value, strin
 {
     /// <summary>The values of <see cref="Kind"/>.</summary>
     public const string Rule = "pg_hba rule", Mapping = "pg_ident line", Extension = "extension", Publication = "publication",
-        Subscription = "subscription", Slot = "replication slot", Tablespace = "tablespace", File = "file of";
+        Subscription = "subscription", Slot = "replication slot", Tablespace = "tablespace", File = "file of", Unlogged = "unlogged table";
 
     /// <summary>Identifies the item, without its value.</summary>
     public override string ToString() => $"{Kind} '{Name}'" + (Database.Length > 0 ? $" in the database {Database}" : "");

@@ -20,6 +20,7 @@ public static class InventoryReader
 
     private const string DatabaseSql = $"""
         SELECT '{InventoryItem.Extension}', extname::text, extversion FROM pg_extension
+        UNION ALL SELECT '{InventoryItem.Unlogged}', 'count', count(*)::text FROM pg_class WHERE relkind = 'r' AND relpersistence = 'u' HAVING count(*) > 0
         UNION ALL SELECT '{InventoryItem.Publication}', pubname::text, format('%s tables, insert=%s update=%s delete=%s truncate=%s',
           CASE WHEN puballtables THEN 'all' ELSE (SELECT count(*)::text FROM pg_publication_rel WHERE prpubid = p.oid) END,
           pubinsert, pubupdate, pubdelete, pubtruncate) FROM pg_publication p
