@@ -15,7 +15,7 @@ const string Usage = """
                                   faults, probes, load, rolling, upgrade, non-voters, profile and rejoin run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
-      --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB)
+      --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB; 0 for none)
       --relations N               size of the large schema, with --only upgrade (default 15000; 0 omits it)
       --faults NAME[,NAME...]     only these rows of the fault matrix
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
@@ -138,7 +138,8 @@ try
 
     if (only.Contains("upgrade"))
     {
-        int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
+        int[] scales = [.. values.GetValueOrDefault("scales", "34,340").Split(',').Except(["0"])
+            .Select(static scale => int.Parse(scale, CultureInfo.InvariantCulture))];
         exitCode = await new UpgradeTable(workplace, Tool("BENCH_NEW_POSTGRES"), options.Repetitions)
             .PrintAsync(scales, Number("relations", 15_000), stop.Token) ? 0 : 1;
     }

@@ -75,11 +75,11 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         }
     }
 
-    /// <summary>Each table has an index and a sequence.</summary>
+    /// <summary>Each table has two indexes. pg_dump locks every table and sequence, and the default lock table must suffice.</summary>
     private static async Task AddRelationsAsync(NodeAddress primary, int relations)
     {
         foreach (var tables in Enumerable.Range(0, relations / 3).Chunk(100))
-            await primary.SqlAsync(string.Concat(tables.Select(static i => $"CREATE TABLE t{i} (id serial PRIMARY KEY, amount int);")));
+            await primary.SqlAsync(string.Concat(tables.Select(static i => $"CREATE TABLE t{i} (id int PRIMARY KEY, code int UNIQUE);")));
     }
 
     /// <summary>The seconds from the stop of an idle server to the first answer of the new version.</summary>
