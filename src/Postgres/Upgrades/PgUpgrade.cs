@@ -72,7 +72,7 @@ public sealed class PgUpgrade
         await RunAsync(
             ["--old-datadir", layout.Data, "--old-options", $"{options} {UpgradeServers.QuietOptions(old.MajorVersion)}",
             "--username", DurableFile.ReadOrNull(InstallUserFile) ?? Old.Superuser.Username, .. syncsAtOnce ? new[] { "--no-sync" } : []],
-            new() { ["PGOPTIONS"] = SessionOptions.OfSuperuser(old.MajorVersion) }, isCheck: false, cancellation);
+            new() { ["PGOPTIONS"] = ToolLogin.OptionsOf(layout.Data) }, isCheck: false, cancellation);
         if (syncsAtOnce) layout.SyncStaged();
         // pg_upgrade copies logical slots only from version 17 on. A slot that is created after the start would miss the first changes.
         foreach (PermanentSlot slot in slots.Where(slot =>

@@ -17,12 +17,15 @@ internal sealed class ToolLogin : IDisposable
         Environment = settings.Superuser.Options.Where(static option => option.Key.StartsWith("ssl", StringComparison.Ordinal))
             .ToDictionary(static option => "PG" + option.Key.ToUpperInvariant(), static option => option.Value);
         Environment["PGPASSFILE"] = passFile;
-        Environment["PGOPTIONS"] = SessionOptions.OfSuperuser(settings.DataDir)
+        Environment["PGOPTIONS"] = OptionsOf(settings.DataDir)
             + (role is null || role == settings.Superuser.Username ? "" : $" -c role={LocalServer.Escape(role)}");
     }
 
     /// <summary>The variables of libpq.</summary>
     public Dictionary<string, string> Environment { get; }
+
+    /// <summary>The options of a session. In a large schema, the catalog queries reach the cost at which JIT compilation begins.</summary>
+    public static string OptionsOf(string dataDir) => SessionOptions.OfSuperuser(dataDir) + " -c jit=off";
 
     public void Dispose() => File.Delete(passFile);
 }
