@@ -93,7 +93,8 @@ public sealed record DirectoryOwnership
         switch (Owner)
         {
             case DirectoryOwner.Unknown or DirectoryOwner.Own:
-                if (found is null) return Own(TakenFrom);
+                // The former owner's last heartbeat stays in the file until this host has written its first one.
+                if (found is null || found == TakenFrom) return Own(TakenFrom);
                 if (found.Released) return Own(found);
                 return new() { Owner = DirectoryOwner.Watched, Other = found, MovedMs = nowMs, WasOwn = IsOwn, Neighbour = Neighbour };
             default:

@@ -51,6 +51,15 @@ public sealed class DirectoryOwnershipTests
         Assert.Equal("b", seen.TakenFrom?.Host);
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public void Only_a_new_heartbeat_of_the_former_owner_undoes_a_takeover(ulong beat, bool isOwn)
+    {
+        DirectoryOwnership taken = DirectoryOwnership.Unknown.Observe("a", Sign("b", 1), 0).Observe("a", Sign("b", 1), DirectoryOwnership.StandstillMs);
+        Assert.Equal(isOwn, taken.Observe("a", Sign("b", beat), DirectoryOwnership.StandstillMs + 1).IsOwn);
+    }
+
     [Fact]
     public void A_sign_that_vanishes_for_a_moment_is_not_given_up()
     {
