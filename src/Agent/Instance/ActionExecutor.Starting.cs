@@ -96,7 +96,12 @@ public sealed partial class ActionExecutor
         }
         if (launch is not LaunchResult.Launched launched) return (new(((LaunchResult.Refused)launch).Reason), false);
         StartProgress result = await WaitStartedAsync(launched.Postmaster, mode, limits, cancellation);
-        if (result is StartProgress.Exited exited) return (new($"PostgreSQL exited during startup: {exited.Why}"), exited.GaveUp);
+        if (result is StartProgress.Exited exited)
+        {
+            // The socket lock of a killed server outlasts a rewind or a re-clone, and another process may have its process ID by now.
+            bool wasLocked = (await StaleLockFiles.RemoveSocketLocksAsync(instance.Settings, instance.Controller, cancellation)).Count > 0;
+            return (new($"PostgreSQL exited during startup: {exited.Why}"), exited.GaveUp && !wasLocked);
+        }
         // Whoever recovers has taken all that a start judges.
         if (result is StartProgress.Ready || PostmasterPidFile.Read(instance.Settings.DataDir) is { State: PostmasterState.Starting })
             await files.KeepStartedAsync(CancellationToken.None);

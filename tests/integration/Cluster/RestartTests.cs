@@ -123,4 +123,18 @@ public sealed class RestartTests(SharedCluster shared, ITestOutputHelper output)
     /// <summary>A node does not tell it while its PostgreSQL cannot be asked, as in a moment in which a busy machine stands still.</summary>
     private static Task<string> StartedAsync(TestNode node) =>
         Wait.ForAsync($"{node.Name} to tell when PostgreSQL started", async () => (string?)(await node.GetAsync("/patroni")).Json?["postmaster_start_time"]);
+
+    [Fact]
+    public Task A_stale_socket_lock_whose_process_id_is_in_use_does_not_block_the_start() => shared.RunAsync(async cluster =>
+    {
+        TestNode replica = await cluster.ReplicaAsync();
+        int postmaster = replica.PostmasterId();
+        File.WriteAllText(Path.Combine(cluster.Root, $".s.PGSQL.{replica.PostgresPort}.lock"), $"{Environment.ProcessId}\n{replica.DataDirectory}\n");
+
+        ProcessControl.Signal(postmaster, ProcessControl.SigKill);
+
+        await Wait.UntilAsync("a new server", async () =>
+            await replica.PassesAsync("/replica") && ProcessControl.PostmasterOf(replica.DataDirectory) is { } pid && pid != postmaster);
+        await cluster.WholeAsync();
+    });
 }
