@@ -25,7 +25,7 @@ internal static class ClusterDocument
     /// <summary>The state of the other members on a node that has had no quorum for a ttl.</summary>
     private const string Unknown = "unknown";
 
-    public static ClusterResponse Build(NodeSnapshot snapshot)
+    public static ClusterResponse Build(NodeSnapshot snapshot, bool withRequester = false)
     {
         ClusterState state = snapshot.State;
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
@@ -37,7 +37,7 @@ internal static class ClusterDocument
             from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
             group member.Name.Value by code into members
             select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members])));
-        OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow) : null;
+        OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow, withRequester) : null;
         UpgradeInfo? upgrade = state.Upgrade is { IsFinished: false } open
             ? new(open.From, open.To, open.IsRolledBack, $"{state.SystemIdentifier}", open.NextStep, open.KeptReserve?.Value)
             : null;

@@ -9,7 +9,7 @@ namespace Patroni.Raft.Api.Documents;
 /// <summary>An operation as the API shows it. Every node runs the planner to say what the operation waits for.</summary>
 internal static class OperationDocument
 {
-    public static OperationInfo Build(Operation operation, ClusterState state, DateTimeOffset now)
+    public static OperationInfo Build(Operation operation, ClusterState state, DateTimeOffset now, bool withRequester)
     {
         bool runs = operation.Status == OperationStatus.Running;
         return new(operation.Id, operation.Kind, operation.Status.ToString().ToLowerInvariant(),
@@ -22,8 +22,8 @@ internal static class OperationDocument
                 .Select(static task => task.Node.Value)),
             Ended: runs ? null : Time(operation.ChangedUnixMs),
             Result: Given(operation.Reason),
-            By: Given(operation.By?.Name),
-            Reason: Given(operation.By?.Reason),
+            By: withRequester ? Given(operation.By?.Name) : null,
+            Reason: withRequester ? Given(operation.By?.Reason) : null,
             Findings: Omitted.IfEmpty(operation.Step.Tasks.Where(static task => task.State == TaskState.Done).SelectMany(
                 static task => task.Reason.Split('\n', StringSplitOptions.RemoveEmptyEntries), static (task, line) => $"{task.Node}: {line}")));
     }

@@ -83,5 +83,5 @@ internal static class ClusterOperationEndpoints
         : $"The cluster has no such operation. It keeps the newest {Operation.Capacity}; see 'patroni-raft operation list'.");
 
     private static OperationInfo Info(ApiContext api, Operation operation, ClusterState state, bool withRequester = true) =>
-        OperationDocument.Build(withRequester ? operation : operation with { By = null }, state, api.Options.Clock.GetUtcNow());
+        OperationDocument.Build(operation, state, api.Options.Clock.GetUtcNow(), withRequester);
 }

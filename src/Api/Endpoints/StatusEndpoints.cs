@@ -10,7 +10,12 @@ internal static class StatusEndpoints
 {
     public static Task Node(HttpContext context, ApiContext api) => Reply.Json(context, 200, api.View.Status);
 
-    public static Task Cluster(HttpContext context, ApiContext api) => Reply.Json(context, 200, api.View.Cluster);
+    public static async Task Cluster(HttpContext context, ApiContext api)
+    {
+        StatusView view = api.View;
+        bool withRequester = view.State.Operation?.By is not null && await api.Access.IsProvenAsync(context);
+        await Reply.Json(context, 200, withRequester ? ClusterDocument.ToBytes(ClusterDocument.Build(view.Snapshot, withRequester)) : view.Cluster);
+    }
 
     public static Task History(HttpContext context, ApiContext api) => Reply.Json(context, 200, api.View.History);
 

@@ -38,6 +38,8 @@ internal sealed partial class Redactor
             // These keys are names of members, slots and loggers. A dot in them does not mean a custom parameter.
             case SettingMap named when key is "members" or "peers" or "failsafe" or "stands" or "declines" or "newest_answers" or "slots" or "loggers":
                 return named with { Entries = [.. named.Entries.Select(entry => entry with { Value = Walk(entry.Value, "", isSecret, change) })] };
+            case SettingMap operation when key is "operation":
+                return Walk(operation with { Entries = [.. operation.Entries.Where(static entry => entry.Key is not ("by" or "reason"))] }, "", isSecret, change);
             case SettingMap map:
                 return map with { Entries = [.. map.Entries.Select(entry => entry with { Value = Walk(entry.Value, entry.Key, isSecret, change) })] };
             case SettingList list:

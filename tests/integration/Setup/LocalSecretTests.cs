@@ -73,10 +73,19 @@ public sealed class LocalSecretTests
     public Task Bundle_keeps_a_member_with_dots_and_operations_hide_the_requester() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode node = cluster["db1.example.com"];
-        await cluster.MustAsync(["join", await cluster.InitAsync(node), .. cluster["n2"].Options]);
+        await cluster.MustAsync(["join", await cluster.InitAsync(node), .. cluster["n2"].Options, "--no-start"]);
+        // The gate keeps the operation running, because only a running operation is part of /cluster.
+        string gate = Path.Combine(cluster.Root, "gate");
+        cluster["n2"].Edit($$"""
+            {"postgresql": {"create_replica_methods": ["own", "basebackup"], "own": {"command": "sh -c 'test -e {{gate}} && exec sleep infinity'"} } }
+            """);
+        Start(cluster, cluster["n2"]);
+        await Wait.UntilAsync("the replica to stream", cluster["n2"].StreamsAsync);
+        File.WriteAllText(gate, "");
         await Wait.UntilAsync("an operation", async () =>
             (await cluster.TryAsync("reinit", "main", "n2", "-c", node.File, "--force", "--reason", "hush")).ExitCode == 0, seconds: 300);
         await ShownAsync(node, "/operations", "reinit");
+        await ShownAsync(node, "/cluster", "reinit");
         string id = $"{(await node.GetAsync("/operations")).Json!["operations"]![0]!["id"]}";
         await ShownAsync(node, $"/operations/{id}", "reinit");
         await Wait.UntilAsync("the reason, with credentials", async () =>
