@@ -69,25 +69,31 @@ public sealed class RollingRestartTests
         Assert.Empty(Postmasters(cluster).Intersect(before));
     });
 
-    [Fact]
-    public Task Cancelled_demotion_and_switchover_do_not_stop_the_primary_after_their_checkpoint() => TestCluster.RunAsync(ClusterOptions.Calm, async cluster =>
-    {
-        await AvailableAsync(cluster);
-        TestNode primary = await cluster.PrimaryAsync();
-        int postmaster = primary.PostmasterId();
-        int checkpointer = await primary.SqlAsync<int>("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
-        foreach ((string kind, string parameters) in new[] { ("rolling-restart", """{"drain": 0}"""), ("demote-cluster", """{"host": "127.0.0.1", "port": 1}""") })
+    [Theory]
+    [InlineData("rolling-restart", """{"drain": 0}""")]
+    [InlineData("demote-cluster", """{"host": "127.0.0.1", "port": 1}""")]
+    public Task Cancelled_operation_does_not_stop_the_primary_after_its_checkpoint(string kind, string parameters) => TestCluster.RunAsync(ClusterOptions.Calm,
+        async cluster =>
         {
+            await AvailableAsync(cluster);
+            TestNode primary = await cluster.PrimaryAsync();
+            int postmaster = primary.PostmasterId();
+            int checkpointer = await primary.SqlAsync<int>("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
+            Task CheckpointsAsync(int count) => Wait.UntilAsync($"{count} running checkpoints", async () =>
+                await primary.SqlAsync<long>("SELECT count(*) FROM pg_stat_activity WHERE query = 'CHECKPOINT' AND state = 'active'") == count);
             ProcessControl.Signal(checkpointer, ProcessControl.SigStop);
             Assert.Equal(202, (await PostAsync(cluster, parameters, kind)).Status);
-            await Wait.UntilAsync("the checkpoint before the stop", async () =>
-                await primary.SqlAsync<long>("SELECT count(*) FROM pg_stat_activity WHERE query = 'CHECKPOINT' AND state = 'active'") == 1);
+            await CheckpointsAsync(1);
+
             Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Delete, primary.ApiUrl + "/operations")).Status);
             ProcessControl.Signal(checkpointer, ProcessControl.SigCont);
-            await Wait.UntilAsync("the stop to end", async () => (string?)(await primary.GetAsync("/patroni")).Json!["raft"]!["rule"] == "leader.steady");
+
+            await CheckpointsAsync(0);
+            // The reload shows that the agent has acted again after the checkpoint.
+            await SetAsync(cluster, """{"work_mem": "7MB"}""");
+            await Wait.UntilAsync("the reload", async () => await primary.SqlAsync<string>("SHOW work_mem") == "7MB");
             Assert.Equal(postmaster, primary.PostmasterId());
-        }
-    });
+        });
 
     private static int[] Postmasters(TestCluster cluster) => [.. cluster.DataNodes.Select(static node => node.PostmasterId())];
 
