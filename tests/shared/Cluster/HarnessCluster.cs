@@ -138,10 +138,12 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
 
     private async Task<string> DescribeAsync()
     {
-        var text = new StringBuilder();
+        // The summary comes first, because the list of failed tests shows only the beginning of a message.
+        StringBuilder summary = new(), text = new();
         foreach (TNode node in nodes)
         {
             ApiAnswer status = await node.GetAsync("/patroni");
+            summary.AppendLine($"{node.Name}: {status.Json?["state"]} [{status.Json?["raft"]?["rule"]}] {status.Json?["raft"]?["note"]}");
             text.AppendLine($"--- {node.Name}: agent {(node.AgentRuns ? "runs" : "does not run")}, processes {string.Join(' ', node.Processes())}, "
                 + $"/primary {(await node.GetAsync("/primary")).Status}, /patroni {status.Status}: {status.Body}");
             text.AppendLine(Shell.Tail(node.Log, 60));
@@ -151,7 +153,7 @@ internal abstract partial class HarnessCluster<TNode>(HarnessOptions options) : 
             foreach (string log in Directory.EnumerateFiles(Root, node.Name + ".*.log").Concat(ofPostgres))
                 text.AppendLine($"--- {log}").AppendLine(Shell.Tail(log, 25));
         }
-        return text.ToString();
+        return $"{summary}{text}";
     }
 }
 
