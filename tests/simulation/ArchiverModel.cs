@@ -75,7 +75,7 @@ internal sealed class ArchiverModel(World world, SimHost host)
         }
         foreach (SegmentRange file in backlog.Keys.Where(order.Drop.Contains).ToArray()) backlog.Remove(file);
         var due = backlog.Where(pair => !order.Leave.Contains(pair.Key)).ToArray();
-        if (own is null || !backlog.ContainsKey(own.Value.File)) background ??= Begin(due);
+        if (!order.Defers && (own is null || !backlog.ContainsKey(own.Value.File))) background ??= Begin(due);
         if (Latest.Due == 0) progressMs = host.LocalMs;
         WalSet held = new(backlog.Keys), archived = known;
         if (order.Writing is { } writing) archived += new WalSet(new SegmentRange(writing.Timeline, 0, writing.First)) - new WalSet(ready.Keys) - held;
@@ -86,6 +86,7 @@ internal sealed class ArchiverModel(World world, SimHost host)
             IsCollected = order.Collects,
             Held = held,
             Due = due.Length,
+            DueSinceMs = due.Length == 0 ? null : before.DueSinceMs ?? host.LocalMs,
             Archived = archived,
             Missing = order.Keep - held - archived,
             Running = new(new[] { own?.File, background?.File }.OfType<SegmentRange>()),

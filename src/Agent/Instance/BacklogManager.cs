@@ -98,22 +98,26 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     }
 
     /// <summary>Lets running calls finish before their files are deleted. The backlog has its own copies.</summary>
-    public async Task AwaitCallsAsync(long limitMs, Action<string> report, CancellationToken cancellation)
+    public async Task AwaitCallsAsync(long? limitMs, Action<string> report, CancellationToken cancellation)
     {
         if (!Directory.Exists(Path.Combine(instance.Settings.DataDir, "pg_wal"))) return;
         try
         {
-            for (long endMs = BootClock.NowMs + limitMs; BootClock.NowMs < endMs;)
+            for (long? endMs = BootClock.NowMs + limitMs; !(BootClock.NowMs >= endMs);)
             {
                 string? name;
-                lock (gate) name = current ?? instance.ArchiveCalls.Find().FirstOrDefault();
-                if (name is null) return;
-                report($"waiting up to {limitMs / 1000} s for archive_command to finish {name}");
+                lock (gate)
+                {
+                    if ((name = current ?? instance.ArchiveCalls.Find().FirstOrDefault()) is null) return;
+                    latest = latest with { AwaitsCall = limitMs is null };
+                }
+                report($"waiting for archive_command to finish {name}; if the command hangs, repair the archive or kill the command");
                 await Task.Delay(TimeSpan.FromMilliseconds(IntervalMs), cancellation);
             }
         }
         finally
         {
+            lock (gate) latest = latest with { AwaitsCall = false };
             report("");
         }
     }
@@ -185,7 +189,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
             if (names.Count == 0) LibraryServer.Delete(backlog);
             // A file that the primary lacks can still be found in the archive.
             IEnumerable<string> sought = now.Writing is null ? [] : (missing & now.Verify).Ranges.Select(files => files.Name(now.SegmentBytes));
-            current = nowMs < pausedUntilMs ? null
+            current = nowMs < pausedUntilMs || (now.Defers && !awaitsRoom) ? null
                 : due.Concat(sought).Where(name => failures.GetValueOrDefault(name).RetryMs <= nowMs).MinBy(name => failures.GetValueOrDefault(name).Count);
             if (current is { } next) _ = Task.Run(() => WorkAsync(now, next));
         }

@@ -26,11 +26,11 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
 
     public void Begin(PrepareStop order)
     {
-        StopPreparation begun = latest = new(BootClock.NowMs);
+        StopPreparation begun = latest = new(order.BeganMs ?? BootClock.NowMs);
         progress = "";
         _ = Task.Run(async () =>
         {
-            bool stoodStill = false;
+            bool stoodStill = false, libraryIsBusy = false;
             ActionOutcome outcome = await ActionOutcome.OfAsync(async () =>
             {
                 if (instance.Controller.Current is not { } postmaster) return ActionOutcome.Ok;
@@ -44,11 +44,11 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
                     written = await ActionOutcome.OfAsync(() => CheckpointAsync(working.Token).WaitAsync(working.Token));
                     if (stoodStill = monitor.Hung.IsCancellationRequested) return new(limit.Failure);
                 }
-                if (order.EndsArchiver) await FinishArchiverAsync(postmaster);
+                libraryIsBusy = order.EndsArchiver && !await FinishArchiverAsync(postmaster);
                 return written;
             });
             if (outcome.Failure is { } reason) LogFailed(instance.Logger<ActionExecutor>(), reason);
-            latest = begun with { EndedMs = BootClock.NowMs, StoodStill = stoodStill };
+            latest = begun with { EndedMs = BootClock.NowMs, StoodStill = stoodStill, LibraryIsBusy = libraryIsBusy };
             changed();
         });
     }
@@ -66,14 +66,20 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
         }
     }
 
-    private async Task FinishArchiverAsync(Postmaster postmaster)
+    /// <summary>Returns false if a library has not finished its file.</summary>
+    private async Task<bool> FinishArchiverAsync(Postmaster postmaster)
     {
-        if (Archiver.Find(postmaster, instance.Settings.DataDir) is not { IsBusy: true } archiver) return;
-        progress = "waiting for the archiver to finish its file";
+        if (Archiver.Find(postmaster, instance.Settings.DataDir) is not { IsBusy: true } archiver) return true;
+        progress = "waiting for the archiver to finish its file; 'patroni-raft failover' interrupts a hung archive_library";
         archiver.Finish();
         long began = Stopwatch.GetTimestamp();
-        while (archiver.IsBusy && Stopwatch.GetElapsedTime(began) < (archiver.Command is null ? LibraryWait : CommandWait))
+        while (archiver.IsBusy)
+        {
+            bool isCommand = archiver.Command is not null;
+            if (Stopwatch.GetElapsedTime(began) >= (isCommand ? CommandWait : LibraryWait)) return isCommand;
             await Task.Delay(ArchiverPoll, ending);
+        }
+        return true;
     }
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The checkpoint before the shutdown failed: {Reason}")]

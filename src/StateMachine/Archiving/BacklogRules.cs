@@ -23,6 +23,9 @@ public static class BacklogRules
     /// <summary>How long an exiting agent continues to archive. The remaining files are kept.</summary>
     private const long ExitMs = 30_000;
 
+    /// <summary>How long a crashed primary leaves its backlog alone, so that its rewind can begin first.</summary>
+    private const long RewindFirstMs = 15_000;
+
     /// <summary>The order for the backlog; null if nothing may be done with it.</summary>
     public static ArchiveOrder? OrderOf(NodeView view)
     {
@@ -41,6 +44,8 @@ public static class BacklogRules
             // During an election the member may become the primary again, and the winner needs the processors.
             Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || view.Observed.Agent.ShutdownRequested)
                 && (view.Server is ServerStopped ? !state.Settings.Pause : data.IsStandby),
+            Defers = view is { Server: ServerStopped, Observed.Agent.ShutdownRequested: false } && data is { IsStandby: false, ShutDownCleanly: false }
+                && !(view.NowMs - view.Observed.Archive.DueSinceMs >= RewindFirstMs),
         };
         if (ArchiveState.Of(state) is not { } archive) return order;
         WalSet inherited = primary?.Timeline == archive.Timeline ? archive.Where(wal => wal.Files.Timeline < archive.Timeline) : default;
@@ -70,6 +75,14 @@ public static class BacklogRules
     /// <summary>The number of WAL files that the cluster has yet to archive, as far as the primary knows.</summary>
     internal static long Waiting(NodeView view) =>
         view.Observed.Postgres.ArchiveWaiting + (ArchiveState.Of(view.State)?.Backlog().Count ?? 0);
+
+    /// <summary>Whether an action that waits for the archive is cancelled, because the agent stops or the cluster needs this member.</summary>
+    internal static bool EndsWait(NodeView view) => view.Observed.Archive switch
+    {
+        { BlocksAction: false, AwaitsCall: false } => false,
+        _ when view.Observed.Agent.ShutdownRequested || view.State.Vacancy is not null => true,
+        var archive => archive.AwaitsCall && RestoreCommandRules.BlocksCommits(view),
+    };
 
     /// <summary>Whether an exiting agent waits for its backlog. No member may be left that could archive the last segment.</summary>
     internal static bool DelaysExit(NodeView view) =>

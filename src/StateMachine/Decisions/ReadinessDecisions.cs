@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
@@ -67,7 +68,7 @@ public static class ReadinessDecisions
             return Decision.Do(NodeRule.InitClaimLost, "cancelling the bootstrap, because this member no longer holds the initialization claim", new CancelAction());
         if (action is ActionKind.Clone && view.Observed.Agent.ShutdownRequested)
             return Decision.Do(NodeRule.ShutdownCancel, "the agent is shutting down; cancelling the clone, which starts again at the next agent start", new CancelAction());
-        if (view.Observed.Archive.BlocksAction && (view.Observed.Agent.ShutdownRequested || view.State.Vacancy is not null))
+        if (BacklogRules.EndsWait(view))
             return Decision.Do(NodeRule.ActionBacklog, $"cancelling the {action} operation, which waits for the WAL archive", new CancelAction());
         if (action == ActionKind.Promote && PromotionDecisions.WhileRestoring(view) is { } restoring) return restoring;
         if (UpgradeDecisions.CancelConversion(view) is { } cancel) return cancel;

@@ -18,7 +18,7 @@ public sealed record ActionLimits
     /// <summary>After this time a shutdown disconnects the consumers of unmanaged logical slots.</summary>
     public long ConsumersMs { get; init; }
     /// <summary>How long the data directory is kept for a running <c>archive_command</c>, which may not have opened its file yet.</summary>
-    public long ArchiveCallMs { get; init; }
+    public long? ArchiveCallMs { get; init; }
     /// <summary>After this time the action ends, and PostgreSQL continues to start.</summary>
     public long StartMs { get; init; } = int.MaxValue;
     /// <summary>How long a start waits for <c>restore_command</c>. The command keeps running.</summary>

@@ -14,6 +14,8 @@ public sealed record ArchiveOrder(ulong SystemIdentifier, int SegmentBytes, Time
     public SegmentRange? Writing { get; init; }
     /// <summary>Whether the member is no primary, so that the files which its archiver has left go to the backlog.</summary>
     public bool Collects { get; init; }
+    /// <summary>Whether no call begins yet, because a rewind may follow, which would have to wait for the call.</summary>
+    public bool Defers { get; init; }
     /// <summary>The complete files of <c>pg_wal</c> to add to the backlog.</summary>
     public WalSet Keep { get; init; }
     /// <summary>The files to keep without archiving them, because they are another member's task.</summary>

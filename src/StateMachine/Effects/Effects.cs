@@ -114,7 +114,11 @@ public sealed record RunAction(NodeAction Action) : Effect
 /// <summary>Write checkpoints for a planned stop, beside the HA loop and for as long as they make progress.</summary>
 /// <param name="StandstillMs">After this time without progress the preparation ends, and PostgreSQL keeps running.</param>
 /// <param name="EndsArchiver">Whether the archiver is then asked to finish its file, and to begin no other.</param>
-public sealed record PrepareStop(long StandstillMs, bool EndsArchiver) : Effect;
+public sealed record PrepareStop(long StandstillMs, bool EndsArchiver) : Effect
+{
+    /// <summary>The beginning of the preparation that this one continues, or null.</summary>
+    public long? BeganMs { get; init; }
+}
 
 /// <summary>Replace the agent by a new run of the installed program, and leave PostgreSQL and the guard running.</summary>
 public sealed record RestartAgent : Effect;

@@ -32,6 +32,8 @@ public sealed record ArchiveObservation
     public string Failure { get; init; } = "";
     /// <summary>Whether a rewind or a re-clone waits, because the backlog cannot be moved out of the data directory.</summary>
     public bool BlocksAction { get; init; }
+    /// <summary>Whether a rewind or a re-clone waits without a limit for a running <c>archive_command</c>.</summary>
+    public bool AwaitsCall { get; init; }
     /// <summary>The first segment of the newest base backup of this primary, apart from the agents' clones; or null.</summary>
     public SegmentRange? Backup { get; init; }
 }

@@ -8,6 +8,8 @@ public sealed record StopPreparation(long BeganMs)
     public long? EndedMs { get; init; }
     /// <summary>Whether the preparation ended because the checkpointer made no progress.</summary>
     public bool StoodStill { get; init; }
+    /// <summary>Whether an <c>archive_library</c> was still writing its file at the end. A stop would interrupt the library.</summary>
+    public bool LibraryIsBusy { get; init; }
     /// <summary>What is being done, for operators.</summary>
     public string Progress { get; init; } = "running a checkpoint";
 }

@@ -44,7 +44,7 @@ public static class LimitRules
             PrePromote = new(hookMs << Math.Min(failures, MostHookDoublings), startMs),
             Promotion = action is PromoteAction ? Promotion(view, startMs, failures) : default,
             Archive = archive,
-            ArchiveCallMs = hasTime ? ShortestPatienceMs : RestoreCommandRules.OutageMs,
+            ArchiveCallMs = hasTime ? null : RestoreCommandRules.OutageMs,
         };
     }
 

@@ -22,14 +22,14 @@ internal static class PlannedStops
     {
         if (view.Server is not PrimaryServer || view.State.Leadership is not Led || !decision.Effects.Any(effect => Stops(view, effect))) return decision;
         StopPreparation? preparation = Current(view.Observed, view.Memory);
-        if (preparation is null)
+        if (preparation is null || (preparation.LibraryIsBusy && PatientSwitchover(view) is not null && !view.Memory.Disks.IsTroubled))
         {
             return Decision.Do(NodeRule.StopPrepare, "running a checkpoint before PostgreSQL stops; clients are still served",
-                new PrepareStop(LimitRules.PreparationMs(view), EndsArchiver: view.State is { Following: null, HoldsPrimary: false }));
+                new PrepareStop(LimitRules.PreparationMs(view), EndsArchiver: view.State is { Following: null, HoldsPrimary: false })
+                { BeganMs = preparation?.BeganMs });
         }
         if (preparation.EndedMs is null) return Decision.Wait(NodeRule.StopPreparing, Describe(preparation));
-        if (preparation.StoodStill && view.State.Handover is { Kind: HandoverKind.Switchover } request && request.IsDue(view.UnixNowMs)
-            && HandoverRules.StopLimitMs(view.State, view.Self) is null && !view.Observed.Agent.ShutdownRequested)
+        if (preparation.StoodStill && PatientSwitchover(view) is { } request)
         {
             string reason = $"the checkpoint on {view.Self} made no progress for {LimitRules.PreparationMs(view) / 1000} s, so a shutdown would "
                 + "hang; check the disks, or run 'patroni-raft failover'";
@@ -62,6 +62,13 @@ internal static class PlannedStops
                 && (isLong || world.State.Members.Values.Any(static member => member.Report.UsesArchive || member.Report.PreparesStop)),
         };
     }
+
+    /// <summary>The switchover that is due, unless the operator has limited the stop or the agent is stopping.</summary>
+    private static HandoverRequest? PatientSwitchover(NodeView view) =>
+        view.State.Handover is { Kind: HandoverKind.Switchover } request && request.IsDue(view.UnixNowMs)
+        && HandoverRules.StopLimitMs(view.State, view.Self) is null && !view.Observed.Agent.ShutdownRequested
+            ? request
+            : null;
 
     private static string Describe(StopPreparation preparation) => $"preparing to stop while clients are served: {preparation.Progress}";
 

@@ -4,6 +4,7 @@ using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Xunit;
@@ -42,6 +43,31 @@ public sealed class BacklogRulesTests
 
         order = BacklogRules.OrderOf(Primary(B, 2, new()))!;
         Assert.Equal((Left, default(WalSet), Left), (OwnedBy(B), order.Leave, order.Verify));
+    }
+
+    [Fact]
+    public void A_rewind_waits_for_archive_command_until_the_cluster_needs_the_member()
+    {
+        NodeView View() => cluster.View(A, new ServerStopped()).Archiving().WithBacklog(new() { AwaitsCall = true }).WithRunningAction(ActionKind.Rewind);
+        Assert.Null(LimitRules.Of(View(), new StopAction(false)).ArchiveCallMs);
+        Assert.Empty(NodeDecisions.Decide(View()).Effects);
+
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":true,"synchronous_mode_strict":true}""", 0));
+
+        Assert.IsType<CancelAction>(Assert.Single(NodeDecisions.Decide(View()).Effects));
+        Assert.Equal(5_000, LimitRules.Of(View(), new StopAction(false)).ArchiveCallMs);
+    }
+
+    [Theory]
+    [InlineData(true, 0, false)]
+    [InlineData(false, 14_999, true)]
+    [InlineData(false, 15_000, false)]
+    public void A_crashed_primary_begins_no_call_just_before_its_rewind(bool isClean, long dueMs, bool defers)
+    {
+        NodeView view = cluster.View(A, new ServerStopped()).Archiving();
+        view = view.WithData((PresentData)view.Data with { IsStandby = false, ShutDownCleanly = isClean })
+            .WithBacklog(new() { Due = 1, DueSinceMs = view.NowMs - dueMs });
+        Assert.Equal(defers, BacklogRules.OrderOf(view)!.Defers);
     }
 
     [Fact]

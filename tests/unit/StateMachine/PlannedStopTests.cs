@@ -52,6 +52,15 @@ public sealed class PlannedStopTests
     }
 
     [Theory]
+    [InlineData(HandoverKind.Switchover, "stop.prepare")]
+    [InlineData(HandoverKind.Failover, "switchover.stop")]
+    public void A_busy_archive_library_delays_a_switchover_but_no_failover(HandoverKind kind, string rule)
+    {
+        Request(kind);
+        Assert.Equal(rule, Rule(new(0) { EndedMs = NowMs, LibraryIsBusy = true }));
+    }
+
+    [Theory]
     [InlineData(7_999, "stop.await-standbys")]
     [InlineData(8_000, "switchover.stop")]
     public void Standbys_get_eight_seconds_to_suspend_restore_command(long elapsedMs, string rule)
