@@ -29,7 +29,9 @@ public sealed class SlowLoginTests
         Assert.DoesNotContain("cannot query PostgreSQL", printed[1].ToString());
 
         string life = primary.Life;
-        Assert.Equal(200, (await primary.AskForSwitchoverAsync(replica, Wait.Seconds)).Status);
+        // The command waits for the result. The REST API would answer 503 after 20 s.
+        Printed switchover = await cluster.CommandAsync("switchover", "--candidate", replica.Name, "--force");
+        Assert.True(switchover.ExitCode == 0, switchover.ToString());
         await cluster.WholeAsync();
         Assert.Same(replica, await cluster.PrimaryAsync());
         Assert.Equal(life, primary.Life);
