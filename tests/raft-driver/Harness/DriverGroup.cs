@@ -125,6 +125,7 @@ public sealed class DriverGroup : IDisposable
     public async Task<IReadOnlyList<IReadOnlyDictionary<string, string>>> ConvergeAsync(TimeSpan? timeout = null)
     {
         IReadOnlyDictionary<string, string>[] states = [];
+        int[] asked = [];
         try
         {
             await AgreeAsync();
@@ -132,7 +133,11 @@ public sealed class DriverGroup : IDisposable
         catch (TimeoutException e)
         {
             var found = states.Select(state => string.Join(' ', state.Select(pair => $"{pair.Key}={pair.Value}")));
-            throw new TimeoutException($"{e.Message}:\n{string.Join('\n', found)}\n{string.Join("\n---\n", Running.Select(node => this[node].Errors))}", e);
+            // CI shows only the first 400 characters.
+            var summary = asked.Zip(states, static (node, state) => $"{node}{(state["leads"] == "True" ? " leads" : "")}: term={state["term"]}"
+                + $" last={state["last"]} commit={state["commit"]} applied={state["applied"]} snapshot={state["snapshot"]}");
+            var errors = string.Join("\n---\n", Running.Select(node => this[node].Errors));
+            throw new TimeoutException(string.Join('\n', [.. summary, $"{e.Message}:", .. found, errors]), e);
         }
 
         return states;
@@ -140,7 +145,8 @@ public sealed class DriverGroup : IDisposable
         Task AgreeAsync() => EventuallyAsync(
             async () =>
             {
-                states = await Task.WhenAll(Running.Select(node => this[node].StatusAsync()));
+                int[] running = [.. Running];
+                (asked, states) = (running, await Task.WhenAll(running.Select(node => this[node].StatusAsync())));
                 return states.Select(state => state["applied"]).Distinct().Count() == 1
                     && states.All(state => state["applied"] == state["last"]);
             },
