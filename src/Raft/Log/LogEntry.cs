@@ -30,6 +30,12 @@ internal readonly record struct LogEntry(long Term, EntryKind Kind, ReadOnlyMemo
 
     public bool IsConfiguration => Kind is EntryKind.Configuration && !IsSnapshot;
 
+    /// <summary>
+    /// The measure of both batches and retention. A follower that takes a snapshot within a batch must retain the start of
+    /// that batch, because the Raft leader resends from there after a timeout.
+    /// </summary>
+    public long StoredBytes => Payload.Length + RecordCodec.EntryOverheadBytes;
+
     bool IDataTransferObject.IsReusable => true;
 
     long? IDataTransferObject.Length => Payload.Length;
@@ -44,7 +50,7 @@ internal readonly record struct LogEntry(long Term, EntryKind Kind, ReadOnlyMemo
         => Payload.IsEmpty ? ValueTask.CompletedTask : writer.WriteAsync(Payload, null, cancellation);
 
     /// <summary>Copies an entry that was received or proposed.</summary>
-    /// <exception cref="LogRefusedException">A kind that this version does not know.</exception>
+    /// <exception cref="LogRefusedException">A kind that this version does not know, or an incomplete entry.</exception>
     public static async ValueTask<LogEntry> CopyAsync<TEntry>(TEntry source, CancellationToken cancellation)
         where TEntry : IRaftLogEntry
     {
@@ -55,6 +61,12 @@ internal readonly record struct LogEntry(long Term, EntryKind Kind, ReadOnlyMemo
 
         var kind = KindOf(source);
         var payload = await DataTransferObject.ToByteArrayAsync(source, null, cancellation);
+        // The library takes the end of a connection for the end of the payload (finding 22 of docs/raft-log.md).
+        if (!source.IsSnapshot && source.Length is { } length && length != payload.Length)
+        {
+            throw new LogRefusedException($"Received {payload.Length} of the {length} bytes of a Raft log entry. The Raft leader will resend the entry.");
+        }
+
         return new LogEntry(source.Term, kind, payload, source.IsSnapshot);
     }
 

@@ -122,9 +122,9 @@ internal sealed class LogTail
             }
 
             var until = from;
-            for (long bytes = 0; until < to && (until == from || bytes + entries[until].Payload.Length <= bytesLimit); until++)
+            for (long bytes = 0; until < to && (until == from || bytes + entries[until].StoredBytes <= bytesLimit); until++)
             {
-                bytes += entries[until].Payload.Length;
+                bytes += entries[until].StoredBytes;
             }
 
             return [.. entries[from..until]];
@@ -139,7 +139,7 @@ internal sealed class LogTail
             var position = index;
             for (long bytes = 0; position > baseIndex; position--)
             {
-                bytes += entries[(int)(position - baseIndex - 1)].Payload.Length + RecordCodec.EntryOverheadBytes;
+                bytes += entries[(int)(position - baseIndex - 1)].StoredBytes;
                 if (bytes > bytesLimit)
                 {
                     break;

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using DotNext.IO.Log;
 using DotNext.Net.Cluster;
@@ -18,7 +19,7 @@ namespace Patroni.Raft.Raft.Node;
 /// transport.
 /// </remarks>
 internal sealed class DurableLog(
-    LogStore store, Applier applier, SnapshotFetcher fetcher, EndPoint self, string idlePath, long batchBytesLimit, ClusterMemberId alias = default,
+    LogStore store, Applier applier, SnapshotFetcher fetcher, EndPoint self, string idlePath, BatchSizeTracker batches, ClusterMemberId alias = default,
     AppendRepeater? repeater = null)
     : WriteAheadLog(new Options { Location = idlePath, ChunkSize = 4096 }, IStateMachine.CreateNoOp()), IPersistentState
 {
@@ -144,6 +145,8 @@ internal sealed class DurableLog(
             endIndex = committed;
         }
 
+        // Also for a heartbeat: a follower's limit must exist before another follower's failure lowers the default.
+        var limit = batches.LimitOf(reader);
         if (startIndex > endIndex)
         {
             return SendAsync([]);
@@ -154,9 +157,25 @@ internal sealed class DurableLog(
             return AsPartAsync(ReadSnapshotAsync(reader, cancellation));
         }
 
-        var slice = store.Slice(startIndex, endIndex, batchBytesLimit);
-        var sending = SendAsync(slice);
-        return startIndex + slice.Length > endIndex ? sending : AsPartAsync(sending);
+        var slice = store.Slice(startIndex, endIndex, limit);
+        return SendBatchAsync(slice, isPart: startIndex + slice.Length <= endIndex);
+
+        async ValueTask<TResult> SendBatchAsync(LogEntry[] entries, bool isPart)
+        {
+            var began = Stopwatch.GetTimestamp();
+            try
+            {
+                if (!isPart) return await SendAsync(entries);
+                var answer = await AsPartAsync(SendAsync(entries));
+                batches.Answered(reader, Stopwatch.GetElapsedTime(began));
+                return answer;
+            }
+            catch (MemberUnavailableException)
+            {
+                batches.Failed(reader, entries.Sum(static entry => entry.StoredBytes));
+                throw;
+            }
+        }
 
         ValueTask<TResult> SendAsync(LogEntry[] entries) => repeater is null || reader.LogEntryMetadataOnly
             ? reader.ReadAsync<LogEntry, LogEntry[]>(entries, null, cancellation)

@@ -290,10 +290,11 @@ public sealed partial class RaftNode : IAsyncDisposable
 
         var fetcher = new SnapshotFetcher(client, options.ElectionTimeoutLower / 2, stopping.Token);
         var repeater = new AppendRepeater(store, self, AskFollowerAsync, StallLimit);
+        var batches = new BatchSizeTracker(options.BatchBytesLimit, options.ElectionTimeoutLower / 3);
         var setup = new ConsensusSetup(
             options,
             store,
-            alias => new DurableLog(store, applier, fetcher, SelfEndPoint, directory.IdlePath, options.BatchBytesLimit, alias, repeater),
+            alias => new DurableLog(store, applier, fetcher, SelfEndPoint, directory.IdlePath, batches, alias, repeater),
             listener,
             dialer,
             new QuietLoggerFactory(loggerFactory));

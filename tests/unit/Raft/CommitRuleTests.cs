@@ -31,7 +31,7 @@ public sealed class CommitRuleTests : LogTestBase
             }
 
             // One request brings one entry.
-            await using var durable = new DurableLog(log, null!, null!, RaftAddress.Parse("127.0.0.1:1"), path, batchBytesLimit: 1);
+            await using var durable = new DurableLog(log, null!, null!, RaftAddress.Parse("127.0.0.1:1"), path, new(largest: 1, default));
             IPersistentState state = durable;
             Assert.Equal((HeartbeatResult.ReplicatedWithLeaderTerm, 4L), await SendAsync(state, 4, 4));
             Assert.Equal((HeartbeatResult.Replicated, 2L), await SendAsync(state, 2, 4));
@@ -63,7 +63,7 @@ public sealed class CommitRuleTests : LogTestBase
             for (var i = 2; i <= 6; i++) await log.AppendOwnAsync(Command(1, $"entry {i}"));
             log.Agree(new(1, log.LastIndex));
             log.Commit(5);
-            await using var durable = new DurableLog(log, null!, null!, RaftAddress.Parse("127.0.0.1:1"), path, batchBytesLimit: 1 << 20);
+            await using var durable = new DurableLog(log, null!, null!, RaftAddress.Parse("127.0.0.1:1"), path, new(largest: 1 << 20, default));
 
             Assert.Equal(5, (await SendAsync(durable, 2, 2)).LastIndex);
             Assert.Equal(5, (await SendAsync(durable, 6, 3)).LastIndex);

@@ -208,7 +208,7 @@ public sealed class LogRulesTests : LogTestBase
         await using var log = Open(NewDisk());
         await log.UpdateTermAsync(1);
         await log.AppendReplicatedAsync(1, [.. Enumerable.Range(1, 100).Select(i => Command(1, new string('x', 1000)))]);
-        Assert.Equal(10, log.Slice(1, 100, 10_000).Length);
+        Assert.Equal(10_000 / (1000 + RecordCodec.EntryOverheadBytes), log.Slice(1, 100, 10_000).Length);
         Assert.Single(log.Slice(1, 100, 10));
         Assert.Equal(100, log.Slice(1, 100, 1_000_000).Length);
         Assert.Empty(log.Slice(101, 120, 10_000));
@@ -347,7 +347,7 @@ public sealed class LogRulesTests : LogTestBase
             await using var log = Open(NewDisk());
             await using var applier = new Patroni.Raft.Raft.Node.Applier(
                 log, new Discarding(), new Patroni.Raft.Raft.Node.ProposalWaiters(), _ => true, new(1 << 20, 1000));
-            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, 1 << 20);
+            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, new(1 << 20, default));
             IPersistentState state = durable;
             await state.UpdateTermAsync(4, true, default);
             await state.UpdateVotedForAsync(Other, default);
@@ -386,7 +386,7 @@ public sealed class LogRulesTests : LogTestBase
             await using var log = Open(disk);
             await using var applier = new Patroni.Raft.Raft.Node.Applier(
                 log, new Discarding(), new Patroni.Raft.Raft.Node.ProposalWaiters(), _ => true, new(1 << 20, 1000));
-            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, 1 << 20);
+            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, new(1 << 20, default));
             IPersistentState state = durable;
             Assert.Equal(1, await state.IncrementTermAsync(Self, default));
             Assert.Equal(1, await state.AppendAsync(new EmptyLogEntry { Term = 1 }, default));
@@ -432,7 +432,7 @@ public sealed class LogRulesTests : LogTestBase
             await using var applier = new Patroni.Raft.Raft.Node.Applier(
                 log, new Discarding(), new Patroni.Raft.Raft.Node.ProposalWaiters(), _ => true, new(1 << 20, 1000));
             applier.Start();
-            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, 1 << 20);
+            await using var durable = new Patroni.Raft.Raft.Node.DurableLog(log, applier, null!, RaftAddress.Parse("127.0.0.1:1"), path, new(1 << 20, default));
             IPersistentState state = durable;
             Assert.Equal(1, await state.IncrementTermAsync(Self, default));
             Assert.Equal(1, await state.AppendAsync(new EmptyLogEntry { Term = 1 }, default));
