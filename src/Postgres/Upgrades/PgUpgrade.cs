@@ -73,7 +73,6 @@ public sealed class PgUpgrade
             ["--old-datadir", layout.Data, "--old-options", $"{options} {UpgradeServers.QuietOptions(old.MajorVersion)}",
             "--username", DurableFile.ReadOrNull(InstallUserFile) ?? Old.Superuser.Username, .. syncsAtOnce ? new[] { "--no-sync" } : []],
             new() { ["PGOPTIONS"] = ToolLogin.OptionsOf(layout.Data) }, isCheck: false, cancellation);
-        if (syncsAtOnce) layout.SyncStaged();
         // pg_upgrade copies logical slots only from version 17 on. A slot that is created after the start would miss the first changes.
         foreach (PermanentSlot slot in slots.Where(slot =>
             slot.IsLogical && old.MajorVersion < 17 && Directory.Exists(Path.Combine(layout.Data, "pg_replslot", slot.Name))))
@@ -83,7 +82,9 @@ public sealed class PgUpgrade
         }
         ControlData made = await ReadControlAsync(New, cancellation);
         if (made.State != ClusterRunState.ShutDown) throw new IOException("the new cluster was not shut down cleanly");
-        UpgradeManifest.Write(layout, reusable, made, cancellation);
+        // The sync waits for the disk, and the manifest only reads the staged files. Both end before the result is recorded.
+        await Task.WhenAll(syncsAtOnce ? Task.Run(layout.SyncStaged, cancellation) : Task.CompletedTask,
+            Task.Run(() => UpgradeManifest.Write(layout, reusable, made, cancellation), cancellation));
         return made;
     }
 

@@ -56,7 +56,7 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
     private async Task RestoreAsync(string sockets, CancellationToken cancellation)
     {
         string[] common = [$"--host={sockets}", $"--port={Port}", $"--username={cluster.InstallUser}"];
-        Dictionary<string, string> session = new() { ["PGOPTIONS"] = SessionOptions.OfSuperuser(to) };
+        Dictionary<string, string> session = new() { ["PGOPTIONS"] = ToolLogin.OptionsOf(layout.Staged) };
         await RunAsync("psql", [.. common, "--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=on", "--dbname=template1", "--output=/dev/null", $"--file={dumps}/globals"],
             session, $"PostgreSQL {to} cannot restore the roles. Change the role, and run the check again", cancellation);
         // The other restores connect to template1, which this one replaces.

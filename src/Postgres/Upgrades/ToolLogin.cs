@@ -24,8 +24,11 @@ internal sealed class ToolLogin : IDisposable
     /// <summary>The variables of libpq.</summary>
     public Dictionary<string, string> Environment { get; }
 
-    /// <summary>The options of a session. In a large schema, the catalog queries reach the cost at which JIT compilation begins.</summary>
-    public static string OptionsOf(string dataDir) => SessionOptions.OfSuperuser(dataDir) + " -c jit=off";
+    /// <summary>
+    /// The options of a session. In a large schema, the catalog queries reach the cost at which JIT compilation begins. pg_dump also
+    /// plans a join for every relation, and the cost estimate of a merge join reads the ends of the indexes each time.
+    /// </summary>
+    public static string OptionsOf(string dataDir) => SessionOptions.OfSuperuser(dataDir) + " -c jit=off -c enable_mergejoin=off";
 
     public void Dispose() => File.Delete(passFile);
 }
