@@ -24,6 +24,9 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
 
     public List<string> Databases { get; } = [];
 
+    /// <summary>For each database, the number of relations that pg_dump locks.</summary>
+    public List<long> DumpLocks { get; } = [];
+
     /// <summary>The replication origins that belong to no subscription.</summary>
     public SortedSet<string> Origins { get; } = new(StringComparer.Ordinal);
 
@@ -79,6 +82,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
                 UNION SELECT 'a setting of a role or database', setconfig::text FROM pg_db_role_setting) o (name, options)
                 WHERE strpos(options, current_setting('data_directory') || '/') > 0
             UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
+            UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'S', 'v', 'm') AND relpersistence <> 't'
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
             """, cancellation))
@@ -92,6 +96,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             cluster.Omitted.AddRange(rows.Where(static row => row[0] is "omitted" or "omitted table")
                 .Select(row => ($"the {row[1]} in the database {database}", row[0] == "omitted table")));
             cluster.Databases.Add(database);
+            cluster.DumpLocks.Add(facts["locks"].Sum(long.Parse));
             cluster.Relations += facts["relations"].Sum(long.Parse);
             cluster.LargeObjects += facts["objects"].Sum(long.Parse);
             cluster.CatalogBytes += facts["bytes"].Sum(long.Parse);
@@ -107,7 +112,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
             yield return (database[0], await QueryAsync(settings with { Database = database[0] }, sql, cancellation));
     }
 
-    private static async Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
+    public static async Task<List<string[]>> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
     {
         try
         {

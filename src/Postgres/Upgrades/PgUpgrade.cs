@@ -42,7 +42,8 @@ public sealed class PgUpgrade
     /// <param name="record">What was begun in them.</param>
     public static async Task DiscardAsync(UpgradeLayout layout, UpgradeRecord record)
     {
-        await UpgradeServers.StopAsync(layout.Staged);
+        // After a conversion, clients wait for the old version.
+        if (!await UpgradeServers.StopAsync(layout.Staged) && record.Stage < UpgradeStage.Converting) throw UpgradeServers.NotStopped(layout.Staged);
         if (record.Stage >= UpgradeStage.Converting) Enable(layout);
         DeleteStaged(layout, record);
         layout.Delete(layout.Work);

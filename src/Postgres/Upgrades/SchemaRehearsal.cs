@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
@@ -15,16 +16,19 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
 {
     private const int Port = 50432;
     private readonly string dumps = Path.Combine(layout.Staged, "rehearsal");
+    private readonly ToolSessions sessions = new(layout.Old);
 
     /// <summary>Runs the rehearsal. The staged cluster is useless afterwards.</summary>
     /// <exception cref="IOException">pg_upgrade would fail.</exception>
     public async Task RunAsync(CancellationToken cancellation)
     {
+        await CheckLockTableAsync(cancellation);
         Directory.CreateDirectory(dumps, UpgradeLayout.OwnerOnly);
         await DumpAsync(cancellation);
         RelocateTablespaces();
         // The path of a socket is limited to about 100 bytes.
         DirectoryInfo sockets = Directory.CreateTempSubdirectory("pru-");
+        bool hasStopped;
         try
         {
             File.AppendAllLines(Path.Combine(layout.Staged, "postgresql.conf"), ["listen_addresses = ''", "fsync = off", "full_page_writes = off",
@@ -35,15 +39,33 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
         }
         finally
         {
-            await UpgradeServers.StopAsync(layout.Staged);
+            hasStopped = await UpgradeServers.StopAsync(layout.Staged);
             sockets.Delete(recursive: true);
         }
+        if (!hasStopped) throw UpgradeServers.NotStopped(layout.Staged);
+    }
+
+    /// <summary>A full lock table fails the transactions of clients. Its size is NLOCKENTS in lock.c, and the auxiliary workers' share stays free.</summary>
+    private async Task CheckLockTableAsync(CancellationToken cancellation)
+    {
+        long[] figures = [.. (await OldCluster.QueryAsync(layout.Old, $"""
+            SELECT current_setting('{EnforcedParameters.MaxLocks}'),
+                (current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int)::text,
+                count(DISTINCT (locktype, database, relation, classid, objid, transactionid::text))::text FROM pg_locks WHERE NOT fastpath
+            """, cancellation))[0].Select(static text => long.Parse(text, CultureInfo.InvariantCulture))];
+        (long each, long slots, long held) = (figures[0], figures[1], figures[2]);
+        long needed = cluster.DumpLocks.OrderDescending().Take(PgUpgrade.Jobs).Sum();
+        if (needed + held <= each * slots) return;
+        throw new IOException($"the dump of the schema needs {needed} locks and other sessions hold {held}, but the lock table has room for {each * slots}. "
+            + $"Run 'patroni-raft edit-config {layout.Old.Scope} --pg {EnforcedParameters.MaxLocks}={each + ((needed + held) / slots)}' "
+            + $"and 'patroni-raft restart {layout.Old.Scope} --rolling --pending', and run the check again");
     }
 
     private async Task DumpAsync(CancellationToken cancellation)
     {
         PostgresAddress address = LocalServer.RunningAddress(layout.Old, layout.Old.Superuser);
         using var login = new ToolLogin(layout.Old, cluster.InstallUser);
+        login.Environment["PGAPPNAME"] = sessions.Name;
         string[] common = [$"--host={address.Host}", $"--port={address.Port}", $"--username={layout.Old.Superuser.Username}", "--no-password",
             "--binary-upgrade", "--quote-all-identifiers", "--no-sync", "--lock-wait-timeout=60000"];
         string[] content = to >= 18 ? ["--no-data", "--sequence-data", "--statistics"] : ["--schema-only"];
@@ -92,15 +114,17 @@ internal sealed partial class SchemaRehearsal(UpgradeLayout layout, PgUpgrade to
     {
         ChildSpec spec = tool.Spec(program, arguments);
         var scratch = new UpgradeServers(layout.Staged);
+        Func<bool> isServerWorking = environment.ContainsKey("PGAPPNAME") ? sessions.AreWorking : scratch.AreWorking;
         ToolResult result = await Tool.RunAsync(spec with
         {
             Environment = spec.Environment.Concat(environment).ToDictionary(),
             // The failure of a marked program would kill the programs that run beside it.
             WritesTo = null,
-            Progress = spec.Progress! with { HasAdvanced = () => scratch.AreWorking() ? true : null },
+            Progress = spec.Progress! with { HasAdvanced = () => isServerWorking() ? true : null },
         }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (result.IsSuccess) return;
+        if (result.TimedOut) await sessions.TerminateAsync(cancellation);
         string log = Path.Combine(layout.Old.StateDirectory, "pg_upgrade.log");
         DurableFile.Write(log, $"{result.Output}\n{DurableFile.Tail(Path.Combine(dumps, "server.log"), 1 << 16)}");
         throw new IOException($"{failure}: {Summarize(result)} (see {log})");

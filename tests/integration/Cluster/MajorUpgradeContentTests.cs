@@ -1,4 +1,5 @@
 using System.Text;
+using Npgsql;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 using Xunit.Abstractions;
@@ -80,6 +81,17 @@ public sealed class MajorUpgradeContentTests(ITestOutputHelper output)
             await node.SqlAsync("DROP ROLE app");
             Assert.Contains("information_schema.mine", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
             await node.SqlAsync("ALTER TABLE information_schema.mine SET SCHEMA public");
+
+            await using (var client = new NpgsqlConnection(node.ConnectionString()))
+            {
+                await client.OpenAsync();
+                await using var locks = new NpgsqlCommand("SELECT count(pg_advisory_lock(i)) FROM generate_series(1, "
+                    + "current_setting('max_locks_per_transaction')::int * current_setting('max_connections')::int) i", client);
+                await locks.ExecuteNonQueryAsync();
+                Assert.Contains("--pg max_locks_per_transaction=", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
+                locks.CommandText = "SELECT pg_advisory_unlock_all()";
+                await locks.ExecuteNonQueryAsync();
+            }
 
             Printed refused = await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve");
             output.WriteLine(refused.Error);
