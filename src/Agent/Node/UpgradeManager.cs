@@ -124,7 +124,7 @@ internal sealed partial class UpgradeManager
                 voter.Mailbox.Put(new ConfigStale());
                 return "";
             case UpgradeJob.Analyze:
-                return await UpgradeFollowUp.AnalyzeAsync(instance.Settings, state.Upgrade!.Major, cancellation);
+                return await UpgradeFollowUp.AnalyzeAsync(instance.Settings, state.Upgrade!.Major, ReportStalled, cancellation);
             case UpgradeJob.Compare:
                 return await UpgradeInventory.CompareAsync(instance.Settings, record, state, cancellation);
             case UpgradeJob.Confirm:
@@ -198,6 +198,11 @@ internal sealed partial class UpgradeManager
         return source;
     }
 
+    private void ReportStalled(string message)
+    {
+        if (message.Length > 0) LogStalled(message);
+    }
+
     private void Adopt(UpgradeRecord next)
     {
         Store(_ => next);
@@ -220,6 +225,9 @@ internal sealed partial class UpgradeManager
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "The major upgrade job '{Job}' failed: {Reason}")]
     private partial void LogFailed(string job, string reason);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Major upgrade: {Reason}")]
+    private partial void LogStalled(string reason);
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Major upgrade: {Findings}")]
     private partial void LogFindings(string findings);

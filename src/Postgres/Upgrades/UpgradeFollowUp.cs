@@ -6,7 +6,7 @@ namespace Patroni.Raft.Postgres.Upgrades;
 /// <summary>The work after a change of the major version, beside the running server.</summary>
 public static class UpgradeFollowUp
 {
-    private static readonly ProgressLimit HookLimit = new("post_upgrade", TimeSpan.FromMinutes(10));
+    private static readonly ProgressLimit HookLimit = new("post_upgrade", TimeSpan.FromMinutes(10)), AnalyzeLimit = new("ANALYZE", TimeSpan.FromMinutes(5));
 
     /// <summary>Runs <c>postgresql.post_upgrade</c>.</summary>
     /// <exception cref="IOException">It failed.</exception>
@@ -20,9 +20,9 @@ public static class UpgradeFollowUp
 
     /// <summary>Rebuilds the planner statistics, and returns a line for each extension that can be updated.</summary>
     /// <exception cref="IOException">It failed.</exception>
-    public static async Task<string> AnalyzeAsync(PostgresSettings settings, int major, CancellationToken cancellation)
+    public static async Task<string> AnalyzeAsync(PostgresSettings settings, int major, Action<string> reportStalled, CancellationToken cancellation)
     {
-        List<string> findings = await PlannerStatistics.RebuildAsync(settings, major, cancellation);
+        List<string> findings = await PlannerStatistics.RebuildAsync(settings, major, AnalyzeLimit with { Report = reportStalled }, cancellation);
         await foreach ((string database, List<string[]> rows) in OldCluster.QueryEachAsync(settings,
             "SELECT quote_ident(name), installed_version, default_version FROM pg_available_extensions WHERE installed_version <> default_version ORDER BY 1",
                 cancellation))
