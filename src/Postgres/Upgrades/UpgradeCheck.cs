@@ -56,8 +56,8 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         CheckOldPackage(data, config);
         foreach (string key in new PathCheck(layout, data != layout.Data).InData(AgentSettings))
         {
-            if (data == layout.Data) findings.Add($"{key} names a file in the data directory, which a rollback or a clone does not keep. Move the file elsewhere");
-            else problems.Add($"{key} names a file that would move with {layout.Data}. Copy the file elsewhere, change the setting and run 'patroni-raft reload'");
+            problems.Add($"{key} names a file that would {(data == layout.Data ? "be lost when a rollback or a clone replaces" : "move with")} {layout.Data}. "
+                + "Copy the file elsewhere, change the setting and run 'patroni-raft reload'");
         }
         Conclude();
         if (unused.Length > 0) findings.Add($"the cluster in {string.Join(" and ", unused)} has no tables, so it is stopped and gets the suffix .unused");
@@ -139,9 +139,11 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         foreach (string cluster in Debian.Naming(data).Except(unused).Where(cluster => DebianClusters.VersionOf(cluster) != to && cluster != layout.Data))
         {
             if (cluster != config && cluster != Path.GetDirectoryName(Old.CustomConf) && DirectoryAccess.WhyNotWritten(cluster) is null) continue;
-            problems.Add($"{cluster} would still name the data, so removing the old package would delete the new database. The agent moves a "
-                + $"config_dir only if its path has the version {from}, {Environment.UserName} can write there, and no setting or relative include depends on it. "
-                + "Correct that, or move the directory to a path without a version and change those settings and postgresql.config_dir");
+            string remedy = cluster == config
+                ? "Move that directory to a path without a version, and change postgresql.config_dir and every setting or include that names it"
+                : cluster == Path.GetDirectoryName(Old.CustomConf) ? "Move that directory to a path without a version, and change postgresql.custom_conf"
+                : $"Rename that file, or let {Environment.UserName} write to its directory";
+            problems.Add($"a purge of the old package would delete the new database, because {cluster}/postgresql.conf would still name {data}. {remedy}");
         }
     }
 

@@ -128,6 +128,17 @@ public sealed class UpgradeFilesTests : IDisposable
         Assert.Equal($"{root}/{version}/main", LayoutOf($"{root}/15/main").PathsOf(15, 17).Data);
     }
 
+    [Theory]
+    [InlineData("data")]
+    [InlineData("15/main")]
+    public void A_key_of_the_agent_in_the_data_directory_is_refused(string directory)
+    {
+        string data = Make(directory), key = Path.Combine(data, "api.key");
+        File.WriteAllText(key, "");
+        var check = new UpgradeCheck(LayoutOf(data), 15, 17) { Prepares = false, Rehearses = false, AgentSettings = [new("restapi.keyfile", key)] };
+        Assert.Contains("restapi.keyfile", Assert.Throws<IOException>(check.CheckPaths).Message);
+    }
+
     private static UpgradeLayout LayoutOf(string data) => new(new PostgresSettings
     {
         Name = new("a"),
