@@ -70,8 +70,8 @@ internal sealed partial class CarriedFiles(int major, params (string From, strin
     /// <summary>The target of a symbolic link after the moves. A relative link that leaves a moved directory becomes absolute.</summary>
     private string Retarget(string link, string directory)
     {
-        static bool IsIn(string path, string root) => (path + "/").StartsWith(root + "/", StringComparison.Ordinal);
-        string Moved(string path) => moves.FirstOrDefault(move => IsIn(path, move.From)) is ({ } from, { } to) ? to + path[from.Length..] : path;
+        string Moved(string path) =>
+            moves.FirstOrDefault(move => UpgradeLayout.IsIn(move.From, path)) is ({ } from, { } to) ? to + path[from.Length..] : path;
         string target = Moved(Path.GetFullPath(link, directory));
         return Path.GetFullPath(link, Moved(directory)) == target ? link : target;
     }

@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
+using static Patroni.Raft.Postgres.Upgrades.UpgradeLayout;
 
 namespace Patroni.Raft.Postgres.Upgrades;
 
@@ -23,7 +24,7 @@ internal sealed partial class IncludedFiles
     public bool Pin(string directory, bool isData) => texts.Any(file =>
         (IsIn(directory, file.Key) && Targets(file.Value).Any(target => target is not ['/', ..] && !IsIn(directory, Resolve(target, file.Key))))
         || (isData && ParentDirectory().IsMatch(Inclusion().Replace(file.Value, "")))
-        || (isData && !IsTranslated(file.Key) && UpgradeLayout.Mention(directory).IsMatch(file.Value)));
+        || (isData && !IsTranslated(file.Key) && Mention(directory).IsMatch(file.Value)));
 
     private bool IsTranslated(string file) => CarriedFiles.IsConfiguration(file) && new FileInfo(file).LinkTarget is null
         && (IsIn(settings.DataDir, file) || IsIn(settings.EffectiveConfigDir, file));
@@ -39,8 +40,6 @@ internal sealed partial class IncludedFiles
     private static IEnumerable<string> Targets(string text) => Inclusion().Matches(text).Select(static match => match.Groups["path"].Value);
 
     private static string Resolve(string target, string file) => Path.GetFullPath(target, Path.GetDirectoryName(file)!);
-
-    private static bool IsIn(string directory, string path) => (path + "/").StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
 
     [GeneratedRegex("""(?:^[ \t]*include(?:_dir|_if_exists)?[ \t=]+|[ \t,]@)(?:['"](?<path>[^'"\n\0]+)|(?<path>[^\s,'"\0]+))""",
         RegexOptions.Multiline | RegexOptions.IgnoreCase)]

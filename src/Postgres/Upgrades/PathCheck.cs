@@ -9,7 +9,7 @@ internal sealed class PathCheck(UpgradeLayout layout, bool moves)
 {
     /// <summary>The settings of the agent that name a file in the data directory. A clone starts without these files.</summary>
     public IEnumerable<string> InData(IEnumerable<KeyValuePair<string, string>> settings) => settings
-        .Where(setting => PathsIn(setting.Value).Any(path => File.Exists(path) && (IsIn(layout.Data, path) || (moves && IsIn(layout.Data + ".agent", path)))))
+        .Where(setting => PathsIn(setting.Value).Where(File.Exists).Any(path => Reaches(layout.Data, path) || (moves && Reaches(layout.Data + ".agent", path))))
         .Select(static setting => setting.Key).Distinct();
 
     /// <summary>Why a parameter of the server would name a missing file, or null.</summary>
@@ -22,13 +22,12 @@ internal sealed class PathCheck(UpgradeLayout layout, bool moves)
         if (name.EndsWith("file", StringComparison.Ordinal) && Path.GetFullPath(value, layout.Data) is var full && File.Exists(full)
             && !CarriedFiles.Carries(Path.GetRelativePath(layout.Data, full).Split('/')[0]))
             return $"{name} names {full}, which pg_upgrade does not keep. Move the file out of the data directory";
-        return moves && PathsIn(value).Any(path => IsIn(layout.Data, path) && !UpgradeLayout.Mention(layout.Data).IsMatch(path))
+        return moves && PathsIn(value).Any(path => Reaches(layout.Data, path) && !UpgradeLayout.Mention(layout.Data).IsMatch(path))
             ? $"{name} leads through a symbolic link into {layout.Data}, which moves. In {file}, use a path that is relative to the data directory"
             : null;
     }
 
-    private static bool IsIn(string directory, string path) =>
-        (path + "/").StartsWith(directory + "/", StringComparison.Ordinal) || LiveData.Contains(directory, path);
+    private static bool Reaches(string directory, string path) => UpgradeLayout.IsIn(directory, path) || LiveData.Contains(directory, path);
 
     private static IEnumerable<string> PathsIn(string value) =>
         value.Split([' ', '=', ':', ',', '"', '\'']).Append(value).Where(static word => word is ['/', ..]);

@@ -81,6 +81,9 @@ public sealed partial record UpgradeLayout(PostgresSettings Old)
     internal static bool CanBeRenamed(string directory) =>
         Path.GetDirectoryName(directory) is { } parent && AreOnOneMount(directory, parent) && Libc.Access(parent, 7) == 0;
 
+    /// <summary>Whether a path is the directory or lies below it. Symbolic links are not followed.</summary>
+    internal static bool IsIn(string directory, string path) => (path + "/").StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
+
     internal static bool IsMissingOrEmpty(string path) => Directory.Exists(path) ? !Directory.EnumerateFileSystemEntries(path).Any() : !Path.Exists(path);
 
     /// <summary>The directories that a major version has in a tablespace.</summary>
