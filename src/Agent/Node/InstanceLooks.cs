@@ -49,6 +49,9 @@ internal sealed class InstanceLooks(Voter voter, InstanceObserver observer) : ID
     /// </summary>
     private TimeSpan Interval()
     {
+        // Clients wait for pg_upgrade, which needs the processors.
+        if (latest is { Server: ServerStopped or ServerRemnants }
+            && voter.Cluster.Current.State.Operation?.Step.Tasks is [{ Kind: TaskKind.RunUpgrade, IsOpen: true }]) return TimeSpan.FromMilliseconds(250);
         bool isStopped = latest is { Server: ServerStopped }, knowsNothing = !voter.Cluster.Current.IsCurrent && latest is not { Server: StandbyServer };
         DynamicConfiguration settings = voter.Cluster.Current.State.Settings;
         // A commit waits for a standby that went away until that is seen.
