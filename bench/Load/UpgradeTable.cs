@@ -40,16 +40,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
     private async Task MeasureAsync(int scale, int relations, string to)
     {
         var load = new PooledLoad(workplace);
-        var plan = load.Plan with
-        {
-            Adjust = (node, settings) =>
-            {
-                load.Plan.Adjust!(node, settings);
-                // pg_dump locks every table. The copy for the bare run has the same setting.
-                settings["bootstrap"]!["dcs"]!["postgresql"]!["parameters"]!["max_locks_per_transaction"] = Math.Max(64, relations / 120);
-            },
-        };
-        await using var cluster = new PatroniRaftCluster(workplace, plan, "tcp");
+        await using var cluster = new PatroniRaftCluster(workplace, load.Plan, "tcp");
         var scenarios = new LoadScenarios(cluster, workplace);
         await scenarios.BootstrapAsync();
         await scenarios.FillAsync(scale);
@@ -84,7 +75,7 @@ internal sealed partial class UpgradeTable(Workplace workplace, string newProgra
         }
     }
 
-    /// <summary>Each table has two indexes.</summary>
+    /// <summary>Each table has two indexes. pg_dump locks every table and sequence, and the default lock table must suffice.</summary>
     private static async Task AddRelationsAsync(NodeAddress primary, int relations)
     {
         foreach (var tables in Enumerable.Range(0, relations / 3).Chunk(100))

@@ -82,7 +82,7 @@ internal sealed record OldCluster(bool IsStandby, string InstallUser, string Enc
                 UNION SELECT 'a setting of a role or database', setconfig::text FROM pg_db_role_setting) o (name, options)
                 WHERE strpos(options, current_setting('data_directory') || '/') > 0
             UNION SELECT 'relations', count(*)::text FROM pg_class WHERE oid >= 16384
-            UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p', 'S', 'v', 'm') AND relpersistence <> 't'
+            UNION SELECT 'locks', count(*)::text FROM pg_class WHERE oid >= 16384 AND relkind IN ('r', 'p') AND relpersistence <> 't'
             UNION SELECT 'objects', count(*)::text FROM pg_largeobject_metadata
             UNION SELECT 'bytes', sum(pg_total_relation_size(oid))::text FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND relname <> 'pg_largeobject'
             """, cancellation))

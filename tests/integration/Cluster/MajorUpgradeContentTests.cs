@@ -82,16 +82,20 @@ public sealed class MajorUpgradeContentTests(ITestOutputHelper output)
             Assert.Contains("information_schema.mine", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
             await node.SqlAsync("ALTER TABLE information_schema.mine SET SCHEMA public");
 
-            await using (var client = new NpgsqlConnection(node.ConnectionString()))
+            await node.SqlAsync("CREATE DATABASE wide");
+            await using (var client = new NpgsqlConnection(node.ConnectionString() + ";Database=wide;Command Timeout=0"))
             {
                 await client.OpenAsync();
-                await using var locks = new NpgsqlCommand("SELECT count(pg_advisory_lock(i)) FROM generate_series(1, "
-                    + "current_setting('max_locks_per_transaction')::int * current_setting('max_connections')::int) i", client);
-                await locks.ExecuteNonQueryAsync();
-                Assert.Contains("--pg max_locks_per_transaction=", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
-                locks.CommandText = "SELECT pg_advisory_unlock_all()";
-                await locks.ExecuteNonQueryAsync();
+                await using var tables = new NpgsqlCommand("""
+                    DO $$ BEGIN FOR i IN 1..10000 LOOP
+                        EXECUTE format('CREATE TABLE t%s (n int) PARTITION BY LIST (n)', i);
+                        IF i % 500 = 0 THEN COMMIT; END IF;
+                    END LOOP; END $$
+                    """, client);
+                await tables.ExecuteNonQueryAsync();
             }
+            Assert.Contains("--pg max_locks_per_transaction=", (await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve")).Error);
+            await node.SqlAsync("DROP DATABASE wide WITH (FORCE)");
 
             Printed refused = await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve");
             output.WriteLine(refused.Error);
