@@ -179,6 +179,20 @@ tests:
               summary: WAL of n1 in a is not being archived
               description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
 
+  - name: no member can take over, for good or during a restart
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_no_failover_candidate{scope="a",name="n1"}', values: '0 1x10'}
+      - {series: 'patroni_raft_no_failover_candidate{scope="b",name="n1"}', values: '0x8 1 1 1'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: PatroniRaftNoFailoverCandidate
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a}
+            exp_annotations:
+              summary: No member of a can take over
+              description: "A failure of the primary would be an outage. `patroni-raft doctor` gives the reason for each replica."
+
   - name: the archive has a gap, and one backlog does not shrink
     interval: 1m
     input_series:

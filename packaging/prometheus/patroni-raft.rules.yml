@@ -101,6 +101,14 @@ groups:
           summary: WAL of {{ $labels.name }} in {{ $labels.scope }} is not being archived
           description: "pg_wal grows, and point-in-time recovery cannot pass this point. PostgreSQL's log has the error of `archive_command`."
 
+      - alert: PatroniRaftNoFailoverCandidate
+        expr: max by (scope) (patroni_raft_no_failover_candidate) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No member of {{ $labels.scope }} can take over
+          description: "A failure of the primary would be an outage. `patroni-raft doctor` gives the reason for each replica."
+
       - alert: PatroniRaftArchiveGap
         expr: max by (scope) (patroni_raft_archive_gap_files) > 0
         for: 2m

@@ -10,7 +10,9 @@ public sealed record ExplainResponse(
     [Doc(IsAlwaysSent = true)] IReadOnlyList<TakeoverInfo>? Takeover = null,
     [Doc(IsAlwaysSent = true)] IReadOnlyList<JsonElement>? Changes = null,
     long? LeaseAgeMs = null,
-    long LastId = 0);
+    long LastId = 0,
+    [Doc("The member that an automatic failover is expected to elect.")] string? Successor = null,
+    [Doc("Why no member could replace the leader automatically.")] WarningInfo? Problem = null);
 
 /// <summary>The current leader, or the reasons why there is none. <c>kind</c> names a <c>SituationKind</c>.</summary>
 public sealed record SituationInfo(
@@ -28,4 +30,6 @@ public sealed record TakeoverInfo(
     bool Fit,
     [property: JsonIgnore(Condition = Never)] string? Reason = null,
     bool Synchronous = false,
-    [property: JsonIgnore(Condition = Never)] long? Lag = null);
+    [property: JsonIgnore(Condition = Never)] long? Lag = null,
+    [Doc("The code of the reason.")] string? Code = null,
+    [Doc("The bytes of WAL that the member has received and not yet replayed.")] long? ReplayLag = null);

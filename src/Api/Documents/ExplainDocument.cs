@@ -3,6 +3,7 @@ using System.Text.Json;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -25,21 +26,24 @@ internal sealed class ExplainDocument(INode node)
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
                 now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null),
             Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader)
-                .Select(member => Takeover(state, member, isLeaderLost: now.Failover is not null))],
+                .Select(member => InfoOf(state, member, isLeaderLost: now.Failover is not null))],
             Changes: [.. Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue))
                 .Select(static story => JsonSerializer.SerializeToElement(story, StoryJson.Default.LeadershipStory))],
             LeaseAgeMs: leaseAgeMs,
-            LastId: state.EventCount);
+            LastId: state.EventCount,
+            Successor: Takeover.Assess(state, TakeoverPurpose.AutomaticFailover).Best(ObstacleKind.Lag)?.Value,
+            Problem: Takeover.Problem(state) is { } problem ? new(problem.Code, problem.Message, [$"{state.Leader}"]) : null);
     }
 
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
         snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, node.NowMs - snapshot.LeaseAtMs) : null;
 
-    private static TakeoverInfo Takeover(ClusterState state, Member member, bool isLeaderLost)
+    private static TakeoverInfo InfoOf(ClusterState state, Member member, bool isLeaderLost)
     {
-        string? unfit = Succession.WhyUnfit(state, member, isLeaderLost);
+        TakeoverObstacle? unfit = Succession.ObstacleOf(state, member, isLeaderLost);
         Lsn position = member.Report.ReachedLsn;
-        return new(member.Name.Value, Fit: unfit is null, Reason: unfit,
+        return new(member.Name.Value, Fit: unfit is null, Reason: unfit?.Reason, Code: unfit?.Code,
+            ReplayLag: Takeover.ReplayLag(member.Report),
             Synchronous: state.Settings.SynchronousMode != SynchronousMode.Off && state.Sync.Contains(member.Name, member.Report.Incarnation),
             Lag: position.IsValid ? Lsn.Lag(position, StateReadings.LeaderLsn(state)) : null);
     }

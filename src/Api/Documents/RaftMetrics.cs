@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
@@ -37,7 +38,7 @@ internal sealed class RaftMetrics
     private readonly Gauge problem;
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
-    private readonly Gauge archivingFails, archiveBacklog, archiveGap;
+    private readonly Gauge archivingFails, archiveBacklog, archiveGap, noCandidate;
     private readonly Gauge certificateTrouble;
     private readonly Gauge vip;
     private readonly Gauge syncStandbys;
@@ -89,6 +90,7 @@ internal sealed class RaftMetrics
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         archiveBacklog = make.CreateGauge("patroni_raft_archive_backlog_files", "WAL files that the agent of this node has yet to archive in the background.");
+        noCandidate = make.CreateGauge("patroni_raft_no_failover_candidate", "1 if no member could replace the leader automatically.");
         archiveGap = make.CreateGauge("patroni_raft_archive_gap_files", "WAL files that the cluster could not archive, and that no newer base backup makes unnecessary.");
         certificateTrouble = make.CreateGauge("patroni_raft_certificate_trouble",
             "Value is 1 while a Raft or REST API certificate of this node expires soon or cannot be reloaded, 0 otherwise.");
@@ -173,6 +175,7 @@ internal sealed class RaftMetrics
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             archiveBacklog.Set(snapshot.ArchiveBacklog);
+            noCandidate.Set(Takeover.Problem(snapshot.State) is null ? 0 : 1);
             archiveGap.Set(ArchiveState.Of(snapshot.State)?.Gaps().Count ?? 0);
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
             SetProblems(ProblemsDocument.Of(snapshot));

@@ -46,14 +46,13 @@ internal static class HandoverPlanner
             return new HandoverPlan.Refused(400, "Switchover is possible only to a specific candidate in a paused state");
         if (body.Leader is not null && body.Leader == body.Candidate) return new HandoverPlan.Refused(400, "Switchover target and source are the same");
 
-        if (body is { Site: { } site, Candidate: null, Leader: { } from })
+        if (body is { Site: { } site, Candidate: null, Leader: not null })
         {
             if (!state.Members.Values.Any(member => MemberTags.Of(member.Report).Site == site))
                 return new HandoverPlan.Refused(412, $"switchover is not possible: can not find members in site {site}");
-            SwitchoverChoice choice = SwitchoverRules.Choose(
-                SwitchoverRules.WithoutLag(state), from, null, (state.Leadership as Led)?.Promotion.Timeline ?? default, true, site);
-            if (choice.Candidate is null) return new HandoverPlan.Refused(412, $"switchover is not possible: {choice.Refusal}");
-            body = body with { Candidate = choice.Candidate };
+            TakeoverAssessment choice = Takeover.Assess(state, TakeoverPurpose.Switchover).Only(null, site);
+            body = body with { Candidate = choice.Best() ?? choice.Best(ObstacleKind.Lag) };
+            if (body.Candidate is null) return new HandoverPlan.Refused(412, $"switchover is not possible: {choice.Refusal}");
         }
 
         // A failover that names the leader is a switchover, as in Patroni.
@@ -113,20 +112,12 @@ internal static class HandoverPlanner
     {
         // The winner of an election may be waiting for the WAL archive.
         if (member.Name == state.Leader) return acceptsDataLoss && state.Leadership is Elected ? null : "already the leader";
-        if (switchover) return SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, (state.Leadership as Led)?.Promotion.Timeline ?? default);
-        if (member.Presence != MemberPresence.Alive) return "its agent is not reporting";
-        bool skipsArchive = acceptsDataLoss && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs);
-        if (member.Report.State != PostgresState.Running && !skipsArchive) return $"its PostgreSQL is {PostgresText.Of(member.Report.State)}";
-        if ((NonVoterRules.WhyNotPromoted(state, member.Name) ?? Fitness.WhyDeclines(member.Report)) is { } declines) return declines;
+        if (switchover) return Takeover.Judge(state, member, TakeoverPurpose.Switchover).Obstacle(ObstacleKind.Lag)?.Reason;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };
-        // By its stand only: a standby that still replays reports the timeline it has come to, and may hold a later one.
-        var offLineage = state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
-            ? Fitness.OffLineage(state, stand.Timeline, stand.History) ?? Lineages.Unexplained(asked, stand)
-            : null;
-        if ((Fitness.Refusal(asked, member.Name, member.Report.Incarnation) ?? offLineage) is not (_, var reason)) return null;
+        if (Takeover.Judge(asked, member, TakeoverPurpose.ManualFailover).Obstacle(ObstacleKind.Reconnection)?.Reason is not { } reason) return null;
         return !acceptsDataLoss && Limitation(state, member, switchover, acceptsDataLoss: true) is null
             ? $"{reason}; to promote this member anyway, use --accept-data-loss (accept_data_loss in the API)"
-            : reason.ToString();
+            : reason;
     }
 }

@@ -11,7 +11,7 @@ namespace Patroni.Raft.Cli.Doctor;
 /// <summary>The items of the production checklist that concern the cluster as a whole.</summary>
 internal static class ClusterChecklist
 {
-    public static IEnumerable<Finding> Run(ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings)
+    public static IEnumerable<Finding> Run(ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings, WarningInfo? noCandidate)
     {
         yield return Of("leader", $"{view.Leader?.Name} is the leader", Failed,
             view.HasNoQuorum ? "the Raft group has no quorum; run 'patroni-raft raft status'"
@@ -45,11 +45,14 @@ internal static class ClusterChecklist
                select new Finding("security", Warning, $"{warning.Message} [{warning.Code}]", member),
         ];
         foreach (Finding finding in insecure.DefaultIfEmpty(new("security", Ok, "no member reports an insecure setting"))) yield return finding;
-        yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s", Warning,
-            view.IsPaused ? "the cluster is paused, so there is no automatic failover; run 'patroni-raft resume'"
+        // An operator who pauses the cluster, or tags every replica, has turned automatic failover off on purpose.
+        string? turnedOff = view.IsPaused ? "the cluster is paused, so there is no automatic failover; run 'patroni-raft resume'"
             : view.Members.Length > 1 && view.Members.All(static member => ClusterView.IsLeader(member) || ClusterView.NoFailover(member))
                 ? "every replica has the tag nofailover, so none can be promoted"
-            : null);
+            : null;
+        yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
+            turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
+            turnedOff ?? (noCandidate is null ? null : $"{noCandidate.Message} [{noCandidate.Code}]"));
         yield return Of("data-loss", "synchronous replication is on", Warning, settings.SynchronousMode != SynchronousMode.Off ? null
             : "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md");
         yield return Of("rejoining", "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null

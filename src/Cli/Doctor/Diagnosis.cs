@@ -30,7 +30,8 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
             Task<Finding[]> differences = FailoverSettings.CompareAsync(client.Api, view.Leader,
                 view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
             List<Finding> inspected = await InspectAsync(client, members, cancellation);
-            return new([.. ClusterChecklist.Run(view, members, settings), .. inspected, .. await differences], members);
+            ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
+            return new([.. ClusterChecklist.Run(view, members, settings, explained?.Problem), .. inspected, .. await differences], members);
         }
         catch (CliException error)
         {

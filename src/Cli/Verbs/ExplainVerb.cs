@@ -74,7 +74,12 @@ internal static class ExplainVerb
         var state = ReplicatedState.Parse(await ReadAsync(cluster, survey, "/state", cancellation));
         // A node measures the age of the lease, because the clock of this machine may be wrong.
         var told = await cluster.Api.TryReadAsync<ExplainResponse>(survey.Best, "/explain?limit=0", cancellation);
-        return Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs);
+        Situation seen = Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs);
+        // Only a node has the whole state, which the verdicts on the replicas need.
+        return seen.Kind == SituationKind.Led && told?.Now is { Kind: nameof(SituationKind.Led) } now
+            ? new(seen.Kind, now.Headline ?? seen.Headline, [.. now.Reasons ?? []])
+            { Failover = now.Failover is { } next ? new(next.Candidate is { } name ? new(name) : null, next.InMs) : null }
+            : seen;
     }
 
     private static Option<string> Format()

@@ -46,7 +46,7 @@ internal static class SwitchoverCheck
             var name = one.Name;
             if (candidate is not null && name != candidate) continue;
             if (site is not null && !view.All.Any(m => m.Name == name && m.Site == site)) continue;
-            if (one.Fit) fit.Add((name, one.Lag ?? 0));
+            if (one.Fit) fit.Add((name, (one.Lag ?? 0) + (one.ReplayLag ?? 0)));
             else unfit.Add($"{name} cannot take over: {one.Reason}");
         }
 

@@ -68,6 +68,6 @@ public static class DiskDecisions
     {
         if (view.State.Settings.Pause || view.State.Leadership is not (Elected or Led)) return false;
         // Whether the others still stream is not asked: a hung disk sends nothing any more.
-        return SwitchoverRules.IsFailoverPossible(view.State, view.Self, view.State.LatestPromotion?.Timeline ?? default);
+        return Takeover.IsFailoverPossible(view.State);
     }
 }

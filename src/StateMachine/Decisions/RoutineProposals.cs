@@ -68,7 +68,7 @@ public static class RoutineProposals
         long age = view.NowMs - memory.TouchedAtMs;
         // The reports of many non-voters would compete with the entries of a failover.
         if (view.State.Leadership is Vacant or Elected && !NonVoterRules.TakesPartInElections(view.State, peer) && age < settings.TtlMs / 3) return null;
-        if (IsPositionAwaited(view, known) || HasCaughtUp(view, known)) return new(view.Self, view.Report);
+        if (IsPositionAwaited(view, known) || HasCaughtUp(view, known) || HasReplayNews(view, known)) return new(view.Self, view.Report);
         if (view.Report == known.Report) return age >= NonVoterRules.RepeatMs(view.State, known) ? new(view.Self, view.Report) : null;
         bool onlyPositions = WithPositionsOf(view.Report, known.Report) == known.Report;
         return !onlyPositions || age >= settings.LoopWaitMs ? new(view.Self, view.Report) : null;
@@ -108,6 +108,14 @@ public static class RoutineProposals
         view.Report.Flushed is not null && view.State.Leadership is Led { Lease.Holder: var holder } && holder != view.Self
         && view.State.Members.GetValueOrDefault(holder) is { Report.State: PostgresState.Crashed or PostgresState.Stopped } leader
         && leader.LastTouchIndex > known.LastTouchIndex;
+
+    /// <summary>Whether a replay backlog has begun or ended, or has changed while a switchover may wait for it.</summary>
+    private static bool HasReplayNews(NodeView view, Member known)
+    {
+        static bool HasBacklog(MemberReport report) => Takeover.ReplayLag(report) >= CandidateOrder.UsualReplayBytes;
+        return MemberTags.Of(view.Report).FailoverPriority > 0 && (HasBacklog(known.Report) != HasBacklog(view.Report)
+            || (HasBacklog(view.Report) && view.Report.ReplayLsn != known.Report.ReplayLsn && view.State.Handover?.IsDue(view.UnixNowMs) == true));
+    }
 
     /// <summary>Whether only an outdated report makes this standby look too far behind to take over, as after a WAL segment switch.</summary>
     private static bool HasCaughtUp(NodeView view, Member known) => IsFarBehind(view, known.Report) && !IsFarBehind(view, view.Report);

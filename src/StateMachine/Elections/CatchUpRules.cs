@@ -9,7 +9,8 @@ namespace Patroni.Raft.StateMachine.Elections;
 
 /// <summary>
 /// In strict synchronous mode a new primary commits only when a standby follows it. If all other members have more WAL,
-/// they would need pg_rewind or a re-clone first. The winner therefore fetches that WAL before its promotion.
+/// they would need pg_rewind or a re-clone first. The winner therefore fetches that WAL before its promotion. In
+/// asynchronous mode it does so to keep the commits that only a replica without a vote or with nofailover has.
 /// </summary>
 internal static class CatchUpRules
 {
@@ -19,15 +20,18 @@ internal static class CatchUpRules
     /// </summary>
     internal const long LittleWalBytes = 256 * 1024 * 1024;
 
-    /// <summary>The winner has every acknowledged commit without this step.</summary>
+    /// <summary>The winner is eligible without this step, and clients are waiting.</summary>
     private const long LimitMs = 3_000;
 
     /// <summary>The member that the election of the current lease named as the source, or null.</summary>
-    public static CandidateVerdict? Source(ClusterState state) =>
-        state.Events.LastOrDefault(static record => record.Event is LeaderElected)?.Event is LeaderElected { WalSource: { } source } won
-        && won.Epoch == state.Lease?.Epoch
-            ? won.Candidates.FirstOrDefault(candidate => candidate.Node == source)
-            : null;
+    public static (NodeName Node, Lsn EndOfWal)? Source(ClusterState state)
+    {
+        if (state.Events.LastOrDefault(static record => record.Event is LeaderElected)?.Event is not LeaderElected { WalSource: { } source } won
+            || won.Epoch != state.Lease?.Epoch) return null;
+        return won.Candidates.FirstOrDefault(candidate => candidate.Node == source) is { EndOfWal.IsValid: true } stood
+            ? (source, stood.EndOfWal)
+            : (source, state.Members.GetValueOrDefault(source)?.HighWater?.Position.Lsn ?? default);
+    }
 
     /// <summary>Whether there is a source and little to replay. PostgreSQL streams only after it has replayed its own WAL.</summary>
     public static bool IsNear(NodeView view, StandbyServer standby) =>
@@ -38,7 +42,7 @@ internal static class CatchUpRules
     {
         if (standby.AppliesLate || Source(view.State) is not { } source) return null;
         ActionResult? last = view.Memory.Actions.Last?.Context == ActionContexts.ContextOf(view.State) ? view.Memory.Actions.Last : null;
-        bool isBehind = standby.ReachedLsn < (Lsn)source.EndOfWal;
+        bool isBehind = standby.ReachedLsn < source.EndOfWal;
         string reason = $"fetching WAL from {source.Node} before the promotion, so that {source.Node} needs no pg_rewind";
         if (standby.Upstream is null && last is null && isBehind && IsNear(view, standby))
             return Decision.Do(NodeRule.LeaderCatchUp, reason, new RunAction(new FollowAction(source.Node)));

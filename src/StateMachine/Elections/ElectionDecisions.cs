@@ -20,55 +20,90 @@ namespace Patroni.Raft.StateMachine.Elections;
 /// <summary>Decides whether and with which WAL position a member stands in a leader election.</summary>
 internal static class ElectionDecisions
 {
-    internal static Decision WhenVacant(NodeView view, Vacancy vacancy)
+    /// <summary>The first rule with a decision keeps the member from becoming a new candidate.</summary>
+    private static readonly Func<NodeView, Vacancy, Decision?>[] BeforeCandidacy =
+    [
+        KeepCandidacy,
+        StayOutAsNonVoter,
+        DeclineIfUnable,
+        AwaitPromotionRetry,
+        static (view, _) => KeepFailsafePromise(view),
+        StayOutInPause,
+        static (view, _) => RecoveryDecisions.ResumeArchive(view, null),
+        RaceBackoff,
+        YieldToNamedCandidate,
+    ];
+
+    internal static Decision WhenVacant(NodeView view, Vacancy vacancy) =>
+        BeforeCandidacy.Select(rule => rule(view, vacancy)).FirstOrDefault(static decision => decision is not null) ?? BecomeCandidate(view, vacancy);
+
+    /// <summary>With priority 0, a member reports its WAL and cannot win.</summary>
+    private static int PriorityOf(NodeView view) =>
+        FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? view.Traits.FailoverPriority : 0;
+
+    private static Decision? KeepCandidacy(NodeView view, Vacancy vacancy)
     {
-        // Who may not lead and stands all the same says what it has, and cannot win.
-        int priority = FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? view.Traits.FailoverPriority : 0;
-        if (vacancy.Stands.TryGetValue(view.Self, out Stand? stand))
-        {
-            bool mayLead = priority > 0, couldLead = stand.FailoverPriority > 0;
-            if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted))
-                return Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
-                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member's WAL changed after it became a candidate")));
-            // The candidate of a switchover did not disconnect, and another member may win now.
-            if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !RetryRules.FailedHere(view, ActionKind.Follow))
-                return DetachForElection();
-            bool isStandby = view.Server is StandbyServer { LowLimits: "" } || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
-            // A member that was refused for lag may since have fetched the WAL from the archive.
-            if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching && fetching.ReachedLsn > (Lsn)stand.EndOfWal)
-                return Decision.Do(NodeRule.ElectionWithdraw, "entering the leader election again with the WAL from the archive",
-                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self, "the member has fetched more WAL from the archive")));
-            return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation
-                && !view.Memory.Disks.IsTroubled && mayLead == couldLead
-                ? Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election")
-                : Decision.Do(NodeRule.ElectionWithdraw, "withdrawing from the leader election, because this member's state has changed",
-                    new Propose(new WithdrawFromElection(vacancy.Id, view.Self,
-                        view.Memory.Disks.IsTroubled ? view.Memory.Disks.Reason
-                        : view.Server is StandbyServer { LowLimits.Length: > 0 } low ? RecoveryDecisions.WhyReplayWaits(low)
-                        : mayLead == couldLead ? "PostgreSQL is no longer running as a standby"
-                        : mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set")));
-        }
-        // The election does not wait for a non-voter, so its answer would only add to the Raft log.
-        if (view.State.Peers.GetValueOrDefault(view.Self) is { IsNonVoter: true } own && !NonVoterRules.TakesPartInElections(view.State, own))
-            return ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? Decision.Wait(NodeRule.ElectionDeclined, "a non-voter takes no part in leader elections");
-        if (WhyDecline(view) is { } reason) return ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason);
-        if (!ClientRules.IsAsked(view) && WhyPromotionWaits(view) is { } failure)
-        {
-            Decision declined = DeclineOnce(view, vacancy, failure);
-            return declined.Effects.IsEmpty ? Decision.Wait(NodeRule.ElectionPromotionFailed, failure) : declined;
-        }
-        if (FailsafeRules.IsPromised(view))
-            return Decision.Wait(NodeRule.FailsafePromised,
-                $"failsafe mode: this replica confirmed {view.Observed.Failsafe.Promise!.Holder} as primary and cannot be a candidate until that acknowledgement expires");
-        if (view.State.Settings.Pause && vacancy.Candidate != view.Self
-            && !(vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" }))
-            return Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
+        if (!vacancy.Stands.TryGetValue(view.Self, out Stand? stand)) return null;
+        Decision Withdraw(string reason, string note = "withdrawing from the leader election, because this member's state has changed") =>
+            Decision.Do(NodeRule.ElectionWithdraw, note, new Propose(new WithdrawFromElection(vacancy.Id, view.Self, reason)));
 
-        if (RecoveryDecisions.ResumeArchive(view, null) is { } resume) return resume;
-        if (RaceBackoff(view, vacancy) is { } backoff) return backoff;
-        if (YieldRules.StandsAside(view))
-            return Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover");
+        if (view.MissingWal is not null != (stand.Continuity == DataContinuity.Reverted)) return Withdraw("the member's WAL changed after it became a candidate");
+        // The candidate of a switchover did not disconnect, and another member may win now.
+        if (view.Server is StandbyServer { Upstream: not null } && vacancy.Candidate != view.Self && !RetryRules.FailedHere(view, ActionKind.Follow))
+            return DetachForElection();
+        // A member that was refused for lag may since have fetched the WAL from the archive.
+        if (view.Traits.RestoresFromArchive && view.Server is StandbyServer { Upstream: null } fetching && fetching.ReachedLsn > (Lsn)stand.EndOfWal)
+            return Withdraw("the member has fetched more WAL from the archive", "entering the leader election again with the WAL from the archive");
+        return WhyOutdated(view, stand) is { } change
+            ? Withdraw(change)
+            : Decision.Wait(NodeRule.ElectionStood, $"this member is a candidate with WAL up to {stand.EndOfWal}; waiting for the result of the leader election");
+    }
 
+    private static string? WhyOutdated(NodeView view, Stand stand)
+    {
+        if (view.Memory.Disks.IsTroubled) return view.Memory.Disks.Reason;
+        if (view.Server is StandbyServer { LowLimits.Length: > 0 } low) return RecoveryDecisions.WhyReplayWaits(low);
+        bool mayLead = PriorityOf(view) > 0;
+        if (mayLead != stand.FailoverPriority > 0)
+            return mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set";
+        bool isStandby = view.Server is StandbyServer || RecoveryDecisions.EndWithoutSql(view)?.Lsn == stand.EndOfWal;
+        return isStandby && view.Data is PresentData held && held.Incarnation == stand.Incarnation ? null : "PostgreSQL is no longer running as a standby";
+    }
+
+    /// <summary>The election does not wait for a non-voter, so its answer would only add to the Raft log.</summary>
+    private static Decision? StayOutAsNonVoter(NodeView view, Vacancy vacancy) =>
+        view.State.Peers.GetValueOrDefault(view.Self) is { IsNonVoter: true } own && !NonVoterRules.TakesPartInElections(view.State, own)
+            ? ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? Decision.Wait(NodeRule.ElectionDeclined, "a non-voter takes no part in leader elections")
+            : null;
+
+    private static Decision? DeclineIfUnable(NodeView view, Vacancy vacancy) =>
+        WhyDecline(view) is { } reason ? ReplicaSources.RestoreWithoutLeader(view, vacancy) ?? DeclineOnce(view, vacancy, reason) : null;
+
+    private static Decision? AwaitPromotionRetry(NodeView view, Vacancy vacancy)
+    {
+        if (ClientRules.IsAsked(view) || WhyPromotionWaits(view) is not { } failure) return null;
+        Decision declined = DeclineOnce(view, vacancy, failure);
+        return declined.Effects.IsEmpty ? Decision.Wait(NodeRule.ElectionPromotionFailed, failure) : declined;
+    }
+
+    private static Decision? KeepFailsafePromise(NodeView view) => FailsafeRules.IsPromised(view)
+        ? Decision.Wait(NodeRule.FailsafePromised, $"failsafe mode: this replica confirmed {view.Observed.Failsafe.Promise!.Holder} as primary "
+            + "and cannot be a candidate until that acknowledgement expires")
+        : null;
+
+    private static Decision? StayOutInPause(NodeView view, Vacancy vacancy)
+    {
+        if (!view.State.Settings.Pause || vacancy.Candidate == view.Self) return null;
+        bool confirmsCandidate = vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" };
+        return confirmsCandidate ? null : Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
+    }
+
+    private static Decision? YieldToNamedCandidate(NodeView view, Vacancy vacancy) =>
+        YieldRules.StandsAside(view) ? Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover") : null;
+
+    private static Decision BecomeCandidate(NodeView view, Vacancy vacancy)
+    {
+        int priority = PriorityOf(view);
         switch (view.Server)
         {
             // Neither the end of its WAL nor how its promotion goes could be asked.
@@ -101,8 +136,8 @@ internal static class ElectionDecisions
             case StandbyServer server when EndToStandWith(view, server) is { IsValid: true } end:
                 var data = (PresentData)view.Data;
                 return Decision.Do(NodeRule.ElectionStand, $"entering the leader election with timeline {server.Timeline} and WAL up to {end}",
-                    new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end, ReplayLsn: default, priority,
-                        server.History)
+                    new Propose(new StandForElection(vacancy.Id, view.Self, data.Incarnation, server.Timeline, end,
+                        view.State.FeatureLevel >= FeatureLevels.ReplayLevel ? server.ReplayLsn : default, priority, server.History)
                     { Continuity = ContinuityOf(view) }));
             case StandbyServer:
                 return AwaitRecovery(view, vacancy, NodeRule.ElectionEndUnknown, "PostgreSQL is still replaying WAL, so its last WAL position is not known yet");

@@ -36,7 +36,7 @@ internal static class ElectionTimeouts
         // Whoever else is slow to answer is better than a node that people work on.
         bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
         long due = clock.VacancyAtMs
-            + (onlySpared ? ttlMs : AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, SwitchoverRules.CandidateWaitMs) : UsualMs(state));
+            + (onlySpared ? ttlMs : AwaitsCandidate(state, vacancy) ? Math.Min(ttlMs, Takeover.CandidateWaitMs) : UsualMs(state));
         // After a restart of the whole cluster, the member with the most WAL may be the last one to start.
         bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
         return groupJustStarted ? Math.Max(due, startedMs + ttlMs) : due;

@@ -5,10 +5,7 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Members;
 
-/// <summary>
-/// What bars a node from leadership however much WAL it has. One rulebook for whoever asks: the API and the command line before a handover, the primary before
-/// it stops for a candidate, and the election when it closes, so that no primary stops for a node that cannot win.
-/// </summary>
+/// <summary>The checks that do not depend on the amount of WAL. <see cref="ElectionRules"/> and <see cref="Takeover"/> share them.</summary>
 public static class Fitness
 {
     /// <summary>The refusal, or null.</summary>

@@ -21,7 +21,7 @@ public static class HandoverRules
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == leader || (only is { } named && member.Name != named)) continue;
-            if (SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline, primaryRuns: false) is not null) continue;
+            if (!Takeover.Judge(state, member, TakeoverPurpose.ManualFailover).IsEligible) continue;
             // The position is that of the record's begin; what was received goes beyond it only with the record.
             if (member.Report.ReachedLsn > shutdownCheckpoint) return member.Name;
         }

@@ -9,6 +9,8 @@ public sealed record ActionMemory
 {
     /// <summary>How the last action ended.</summary>
     public ActionResult? Last { get; init; }
+    /// <summary>Whether PostgreSQL has run as a primary since the last action, for example because an operator started it.</summary>
+    public bool HasServedSince { get; init; }
     /// <summary>When the last action ended that did more than write settings, or null.</summary>
     public long? ServerChangedMs { get; init; }
     /// <summary>When PostgreSQL last exited because <c>restore_command</c> ended with a signal or a status above 125, or null.</summary>
@@ -38,6 +40,7 @@ public sealed record ActionMemory
     internal ActionMemory After(ActionResult ended) => this with
     {
         Last = ended,
+        HasServedSince = false,
         RestoreFailedMs = !ended.Succeeded && ended.Reason.Contains("could not restore file", StringComparison.Ordinal) ? ended.EndedMs : RestoreFailedMs,
         ServerChangedMs = ended.Kind == ActionKind.Follow ? ServerChangedMs : ended.EndedMs,
         Attempts = Attempts.Observe(ended),
@@ -54,6 +57,7 @@ public sealed record ActionMemory
     internal ActionMemory Observe(NodeObservation world, ArmingChange arming) => this with
     {
         PromotionOrdered = PromotionOrdered && arming != ArmingChange.Disarm,
+        HasServedSince = HasServedSince || (world.Server is PrimaryServer && world.Postgres.LookedMs > Last?.EndedMs),
         StartTimeoutMs = !world.IsBusy && world.Server is PrimaryServer or StandbyServer or ServerRefusing ? null : StartTimeoutMs,
     };
 }

@@ -36,6 +36,8 @@ public sealed record NodeMemory
     /// On the leader: the switchover request that only replication lag holds up, and since when, in CLOCK_BOOTTIME milliseconds. Null otherwise.
     /// </summary>
     public (long RequestIndex, long SinceMs)? CandidateLag { get; init; }
+    /// <summary>The wait of the due switchover for its candidate's replay, or null.</summary>
+    public ReplayWait? CandidateReplay { get; init; }
     /// <summary>
     /// On the leader: the failover request whose candidate follows the archive and seems to have all WAL, and since when, in CLOCK_BOOTTIME milliseconds.
     /// </summary>

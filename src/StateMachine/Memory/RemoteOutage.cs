@@ -27,7 +27,7 @@ public sealed record RemoteOutage(Epoch Epoch, NodeName Candidate, long SinceMs)
         if (known is not null && known.IsOver(world, walArrivedAtMs: 0) && (world.IsBusy || world.Server is ServerStopped)) return known;
         if (!CannotReachRemote(world) || !IsLeaderCutOff(state)) return null;
         bool Reaches(Member member) => member.Name != world.Self && !member.Report.CannotReachRemote
-            && SwitchoverRules.WhyUnfit(state, member, led.Promotion.Timeline, primaryRuns: false) is null;
+            && Takeover.Judge(state, member, TakeoverPurpose.ManualFailover).IsEligible;
         if (known is not null && state.Members.GetValueOrDefault(known.Candidate) is { } candidate && Reaches(candidate)) return known;
         return state.Members.Values.FirstOrDefault(Reaches) is { } next ? new(led.Lease.Epoch, next.Name, world.NowMs) : null;
     }

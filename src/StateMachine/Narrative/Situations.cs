@@ -100,16 +100,15 @@ public static class Situations
 
     private static void AddReplicas(ClusterState state, Led led, bool isLeaderLost, ImmutableArray<string>.Builder reasons)
     {
+        MemberProblem? problem = Takeover.Problem(state);
+        if (problem is not null) reasons.Add($"automatic failover is not possible [{problem.Code}]");
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == led.Lease.Holder) continue;
             if (member.Report.CannotReachLeader) reasons.Add($"{member.Name} cannot connect to PostgreSQL on {led.Lease.Holder}");
-            // A standby cannot stream from a primary that is down or out of reach, and a failover does not ask that of it.
-            reasons.Add(Succession.WhyUnfit(state, member, isLeaderLost || member.Report.CannotReachLeader) is { } unfit
-                ? $"{member.Name} cannot take over: {unfit}"
-                : Succession.LacksStandbys(state)
-                    ? $"{member.Name} cannot take over automatically: a synchronous standby that is down may have commits that {member.Name} lacks"
-                    : $"{member.Name} can take over");
+            reasons.Add(Succession.ObstacleOf(state, member, isLeaderLost) is { } obstacle
+                ? $"{member.Name} cannot take over: {obstacle.Reason}"
+                : $"{member.Name} can take over{(problem is null ? "" : " only on request")}");
             AddProblems(member, reasons);
         }
     }

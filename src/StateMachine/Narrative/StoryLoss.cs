@@ -43,7 +43,8 @@ internal static class StoryLoss
         bool HasOtherData(SyncMember member) =>
             member.Incarnation != Incarnation.None && data.GetValueOrDefault(member.Node) is var now && now != Incarnation.None && now != member.Incarnation;
         Lsn had = elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.EndOfWal ?? default;
-        if (promotion is not null && elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.WalSource)?.Timeline == promotion.ParentTimeline)
+        if (promotion is not null && elected.WalSource is not null
+            && elected.Candidates.FirstOrDefault(verdict => verdict.Node == elected.Winner)?.Timeline == promotion.ParentTimeline)
             had = Lsn.Max(had, promotion.ForkLsn);
         bool isNewGroup = elected.Epoch.Generation != opening.FormerEpoch.Generation;
         bool isReverted = elected.Continuity == DataContinuity.Reverted;

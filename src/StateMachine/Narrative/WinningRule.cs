@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -11,7 +10,7 @@ namespace Patroni.Raft.StateMachine.Narrative;
 /// <param name="Sentence">In words.</param>
 public sealed record WinningRule(string Rule, string Sentence)
 {
-    /// <summary>The first criterion, in the order of <see cref="ElectionRules"/>, in which the two best candidates differ.</summary>
+    /// <summary>The first criterion, in the order of <see cref="Members.CandidateOrder"/>, in which the two best candidates differ.</summary>
     public static WinningRule Of(NodeName winner, ImmutableArray<CandidateVerdict> candidates)
     {
         CandidateVerdict? best = candidates.FirstOrDefault(verdict => verdict.Node == winner);
@@ -25,6 +24,8 @@ public sealed record WinningRule(string Rule, string Sentence)
         if (best.EndOfWal != next.EndOfWal)
             return new("election.by-end-of-wal",
                 $"{winner} had the most WAL ({best.EndOfWal}), {Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes more than {next.Node} ({next.EndOfWal})");
+        if (Matches(next.Why, Why.ReplayBehind.Of()))
+            return new("election.by-replay", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and less of it left to replay");
         if (Matches(next.Why, Why.OtherSite.Of()))
             return new("election.by-site", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and was in the old leader's site");
         if (best.FailoverPriority != next.FailoverPriority)

@@ -32,6 +32,7 @@ internal static class MemoryUpdate
             Stall = known.Stall.Observe(world, world.Postgres.PortProbe, lookedMs, world.Raft.Timers.LeaseAtMs, known.Sync.IsFailing(now)),
             RemoteOutage = RemoteOutage.Observe(known.RemoteOutage, world),
             CandidateLag = SwitchoverDecisions.ObserveCandidateLag(known.CandidateLag, world),
+            CandidateReplay = ReplayWait.Observe(known.CandidateReplay, world),
             ArchiveFailover = ArchiveFailoverDecisions.Observe(known.ArchiveFailover, world),
             Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs,
                 StallLimits.LimitMs(world)),

@@ -67,7 +67,7 @@ internal sealed class RollingRestartOrder(ClusterState state, RollingRestartPara
         && (tags.ReplicateFrom is not { } source || source == Leader.Name || !state.Members.ContainsKey(source));
 
     private bool CouldLead(Member member) =>
-        Fitness.WhyDeclines(member.Report) is null && !state.IsNonVoter(member.Name) && !MemberTags.Of(member.Report).NoStream
+        Takeover.Judge(state, member, TakeoverPurpose.InPrinciple).IsEligible && !MemberTags.Of(member.Report).NoStream
         && (state.Sync.Leader is null || CanBeSynchronous(member));
 
     private bool Needs(Member member) =>

@@ -110,8 +110,8 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         if (step.Drains) return new Advance(step with { Name = Drain, TimeoutMs = step.TimeoutMs + Milliseconds(parameters.Drain) });
         if (!order.SwitchesOver) return new Advance(step with { Name = Restart, Tasks = [new(member.Name, TaskKind.RestartLeader)] });
         // Every replica has just replayed the leader's position, so replication lag does not rule out any of them.
-        SwitchoverChoice choice = SwitchoverRules.Choose(SwitchoverRules.WithoutLag(state), member.Name, null, state.LatestPromotion!.Timeline, true, null);
-        return choice.Candidate is { } candidate
+        TakeoverAssessment choice = Takeover.Assess(state, TakeoverPurpose.Switchover);
+        return choice.Best(ObstacleKind.Lag) is { } candidate
             ? new Advance(step with { Name = Switchover, Drains = true }, new RequestHandover(HandoverKind.Switchover, member.Name, candidate, null, null))
             : new Wait($"a candidate for the switchover ({choice.Refusal})");
     }

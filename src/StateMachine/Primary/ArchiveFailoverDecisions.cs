@@ -20,16 +20,16 @@ internal static class ArchiveFailoverDecisions
         if (world.State is not { Leadership: Led led, Handover: { Kind: HandoverKind.Failover } request } || led.Lease.Holder != world.Self) return null;
         if (before?.RequestIndex != request.RequestIndex) before = null;
         if (world.IsBusy || world.Server is ServerStopped or ServerRemnants or ServerStarting) return before;
-        return CaughtUpCandidate(world, led, request) is null ? null : before ?? (request.RequestIndex, world.NowMs);
+        return CaughtUpCandidate(world, request) is null ? null : before ?? (request.RequestIndex, world.NowMs);
     }
 
     /// <summary>Whether the primary's WAL position was read before the request, and so may lack acknowledged commits.</summary>
     internal static bool NeedsLook(NodeView view) =>
         view.Server is PrimaryServer && view.Observed.Postgres.LookedMs < view.Memory.ArchiveFailover?.SinceMs;
 
-    internal static Decision? WhenRunning(NodeView view, Led led, HandoverRequest request)
+    internal static Decision? WhenRunning(NodeView view, HandoverRequest request)
     {
-        if (view.Memory.ArchiveFailover is null || CaughtUpCandidate(view.Observed, led, request) is not { } candidate) return null;
+        if (view.Memory.ArchiveFailover is null || CaughtUpCandidate(view.Observed, request) is not { } candidate) return null;
         return NeedsLook(view)
             ? Decision.Wait(NodeRule.SwitchoverCatchUp, $"checking that {candidate.Name} has all WAL from the archive")
             : Decision.Do(NodeRule.FailoverFence,
@@ -46,9 +46,9 @@ internal static class ArchiveFailoverDecisions
             new Propose(new ClearHandover(request.RequestIndex, reason)), new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
     }
 
-    private static Member? CaughtUpCandidate(NodeObservation world, Led led, HandoverRequest request) =>
+    private static Member? CaughtUpCandidate(NodeObservation world, HandoverRequest request) =>
         world.Server is PrimaryServer primary
-        && SwitchoverRules.Choose(world.State, world.Self, request, led.Promotion.Timeline, false).Candidate is { } name
+        && Takeover.CandidateFor(world.State, request) is { } name
         && world.State.Members[name] is { Report: { ReplicationState: WalSources.InArchiveRecovery, CannotReachLeader: false } } member
         && member.Report.ReachedLsn >= primary.WriteLsn
             ? member

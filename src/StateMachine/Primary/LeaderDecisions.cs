@@ -44,7 +44,7 @@ internal static class LeaderDecisions
                 return GiveUpStart(view, NotStarted(view));
             // It serves clients all the same: what its agent may not ask takes no working primary away from them.
             case ServerRefusing refusing:
-                return SwitchoverDecisions.SwitchAway(view, led) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; this member stays primary as long as its lease is renewed");
+                return SwitchoverDecisions.SwitchAway(view) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; this member stays primary as long as its lease is renewed");
             case PrimaryServer primary when primary.Timeline < led.Promotion.Timeline:
                 return Decision.Do(NodeRule.LeaderWrongTimeline, $"killing PostgreSQL (automatic fencing): it writes to timeline {primary.Timeline}, but the cluster is on timeline {led.Promotion.Timeline}",
                     new Fence());
@@ -54,14 +54,14 @@ internal static class LeaderDecisions
                 return primary.CheckpointTimeline == primary.Timeline
                     ? Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is complete",
                         new Propose(new ReportCheckpointed(led.Lease.Epoch, view.Self, primary.CheckpointLsn)))
-                    : SwitchoverDecisions.SwitchAway(view, led)
+                    : SwitchoverDecisions.SwitchAway(view)
                         ?? Decision.Do(NodeRule.LeaderCheckpoint, "requesting a checkpoint so that other members can run pg_rewind against this primary", new RequestCheckpoint());
             case PrimaryServer:
-                return SwitchoverDecisions.SwitchAway(view, led) ?? CommonDecisions.AtRest(view.Self, view.Self);
+                return SwitchoverDecisions.SwitchAway(view) ?? CommonDecisions.AtRest(view.Self, view.Self);
             // Only the agent's own query hangs, and clients may be served. A server that answers no new connection is a stall.
             case ServerUnresponsive when HungServer.IsHung(view)
                 || view is { Memory.Stall.Cause: StallCause.NotAccepting, State.Handover.Kind: HandoverKind.Failover }:
-                return SwitchoverDecisions.SwitchAway(view, led)
+                return SwitchoverDecisions.SwitchAway(view)
                     ?? Decision.Wait(NodeRule.LeaderUnresponsive,
                         HungServer.Hung(view, "this member stays primary as long as its lease is renewed. If clients are affected, restart this member or fail over"));
             default:
@@ -84,7 +84,7 @@ internal static class LeaderDecisions
         if (view.MissingWal is { } missing) return Decision.Wait(NodeRule.PauseNoStart, RevertDecisions.WhyNotElectable(view, missing));
         HandoverRequest? request = view.State.Handover;
         bool handover = request is not null && request.IsDue(view.UnixNowMs) && view.Data is PresentData { IsStandby: false };
-        if (handover && SwitchoverRules.Choose(view.State, view.Self, request!, led.Promotion.Timeline, false).Candidate is { } candidate
+        if (handover && Takeover.CandidateFor(view.State, request!) is { } candidate
             && (view.Data is PresentData { ShutDownCleanly: true } || StallDecisions.IsDownForFailover(view, request!)
                 || SwitchoverDecisions.WasKilledInItsStop(view, candidate)))
         {
@@ -92,9 +92,9 @@ internal static class LeaderDecisions
             VacancyReason why = request!.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return LeaseDecisions.Release(view, led.Lease, why, $"{(why == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
-        if (handover && SwitchoverDecisions.AwaitLastReport(view, led, request!) is { } report) return report;
-        if (RetryRules.FailedHere(view, ActionKind.StartPrimary) || RetryRules.FailedHere(view, ActionKind.Promote)
-            || RetryRules.FailedHere(view, ActionKind.Restart))
+        if (handover && SwitchoverDecisions.AwaitLastReport(view, request!) is { } report) return report;
+        if (!view.Memory.Actions.HasServedSince && (RetryRules.FailedHere(view, ActionKind.StartPrimary) || RetryRules.FailedHere(view, ActionKind.Promote)
+            || RetryRules.FailedHere(view, ActionKind.Restart)))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, $"PostgreSQL on {view.Self} does not start: {view.Memory.Actions.Last!.Reason}");
         if (view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: false } && request is not null && request.IsDue(view.UnixNowMs))
         {
@@ -105,9 +105,9 @@ internal static class LeaderDecisions
         bool stoppedHere = view.Memory.Actions.Last is { Kind: ActionKind.Stop or ActionKind.ChangeVersion, Succeeded: true } stop
             && stop.Context == ActionContexts.ContextOf(view.State);
         if (view.State.Settings.Pause && !stoppedHere) return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
-        if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline))
+        if (view.State.Settings.PrimaryStartTimeoutMs == 0 && !stoppedHere && Takeover.IsFailoverPossible(view.State))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL stopped unexpectedly and primary_start_timeout is 0, so another member takes over");
-        if (CrashRules.FailsOver(view, led))
+        if (CrashRules.FailsOver(view))
             return LeaseDecisions.Release(view, led.Lease, VacancyReason.StartFailed, "PostgreSQL crashed, and promoting a synchronous standby is faster than crash recovery");
         return Decision.Do(NodeRule.LeaderRestartInPlace, "PostgreSQL is not running; starting it again as the primary, without a failover",
             new RunAction(new StartPrimaryAction(led.Lease.Epoch)));
@@ -122,11 +122,8 @@ internal static class LeaderDecisions
 
     internal static string NotStarted(NodeView view) => $"PostgreSQL did not start within {view.Memory.Actions.StartTimeoutMs ?? view.State.Settings.PrimaryStartTimeoutMs} ms";
 
-    internal static Decision GiveUpStart(NodeView view, string reason)
-    {
-        TimelineId timeline = (view.State.Leadership as Led)?.Promotion.Timeline ?? default;
-        return SwitchoverRules.IsFailoverPossible(view.State, view.Self, timeline)
+    internal static Decision GiveUpStart(NodeView view, string reason) =>
+        Takeover.IsFailoverPossible(view.State)
             ? Decision.Do(NodeRule.LeaderStartTimeout, $"{reason}; killing PostgreSQL so that another member can take over", new Fence { GivesUpStart = reason })
             : Decision.Wait(NodeRule.LeaderStartOverdue, $"{reason}; the agent keeps waiting, because no other member can take over");
-    }
 }

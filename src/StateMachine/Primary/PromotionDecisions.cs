@@ -95,7 +95,7 @@ internal static class PromotionDecisions
 
         bool CanTakeOver(Member member) => member.Name != view.Self && member.Report.ReachedLsn >= view.Report.ReachedLsn
             && member.Report.Problems.Items.All(static problem => problem.Code != ProblemCodes.RestoreHangs)
-            && SwitchoverRules.WhyUnfit(view.State, member, default, primaryRuns: false) is null;
+            && Takeover.Judge(view.State, member, TakeoverPurpose.ManualFailover).IsEligible;
     }
 
     /// <summary>Whether the vacancy began more than a ttl ago, and its winner could not set the synchronous standby names.</summary>
@@ -105,7 +105,7 @@ internal static class PromotionDecisions
     private static bool IsPromotedHere(NodeView view) =>
         view.Memory.Actions.Last is { Kind: ActionKind.Promote } last && last.Context == ActionContexts.ContextOf(view.State);
 
-    private static Decision GiveUpNames(NodeView view, Decision retry) => SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)
+    private static Decision GiveUpNames(NodeView view, Decision retry) => Takeover.IsFailoverPossible(view.State)
         ? LeaderDecisions.GiveUpStart(view, $"synchronous_standby_names could not be set before the promotion: {view.Memory.Sync.Failure}")
         : retry with { Rule = NodeRule.LeaderStartOverdue };
 
@@ -176,7 +176,7 @@ internal static class PromotionDecisions
         }
         // An agent that was started again does not know of a delay that it ended, only what is left to apply. Where another node can take over it does when the
         // promotion takes too long, which is sooner.
-        if (ended is null ? SwitchoverRules.IsFailoverPossible(view.State, view.Self, default) : !ended.Succeeded) return null;
+        if (ended is null ? Takeover.IsFailoverPossible(view.State) : !ended.Succeeded) return null;
         bool hasLittle = standby.EndOfWal.IsValid && Lsn.Lag(standby.ReplayLsn, standby.EndOfWal) <= CatchUpRules.LittleWalBytes;
         return hasLittle || standby.Refused is not null || view.NowMs - Math.Max(view.Memory.Replication.Replayed.AtMs, ended?.EndedMs ?? 0) > StandstillMs
             ? null

@@ -44,16 +44,16 @@ internal static class StallDecisions
     /// <summary>An operator's failover does not wait for the end of crash recovery.</summary>
     internal static Decision? FailOverFromStart(NodeView view) =>
         view is { Server: ServerStarting { IsStopping: false }, StateIsCurrent: true, State: { Leadership: Led led, Handover: { } request } }
-        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, led, request) is { } fence
+        && led.Lease.Holder == view.Self && request.IsDue(view.UnixNowMs) && FenceForFailover(view, request) is { } fence
             ? SwitchoverDecisions.CancelAgain(view, request)
                 ?? (view.Observed.Action.Running is null ? fence : fence with { Effects = [new CancelAction(), .. fence.Effects] })
             : null;
 
     /// <summary>An operator's failover must work when a clean stop cannot: the primary hangs, or the candidate cannot connect to the primary.</summary>
-    internal static Decision? FenceForFailover(NodeView view, Led led, HandoverRequest request)
+    internal static Decision? FenceForFailover(NodeView view, HandoverRequest request)
     {
         if (request.Kind != HandoverKind.Failover
-            || SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is not { } candidate) return null;
+            || Takeover.CandidateFor(view.State, request) is not { } candidate) return null;
         string? why = view.Memory.Stall.Cause is StallCause.NotAccepting or StallCause.WalStuck || StallRules.Hangs(view) ? StallRules.Describe(view)
             : view.Server is ServerUnresponsive ? HungServer.HungReason
             : view.Server is ServerStarting ? "PostgreSQL does not accept connections"

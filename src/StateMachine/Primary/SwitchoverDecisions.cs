@@ -39,13 +39,13 @@ internal static class SwitchoverDecisions
         ? $"; {view.Observed.Postgres.ArchiveWaiting} WAL files are waiting for archive_command, and {view.Self} archives them in the background"
         : "";
 
-    internal static Decision? SwitchAway(NodeView view, Led led)
+    internal static Decision? SwitchAway(NodeView view)
     {
         if (view.State.Handover is not { } request || !request.IsDue(view.UnixNowMs)) return null;
         if (request.ScheduledAtUnixMs is { } at)
         {
             if (view.State.Settings.Pause) return null;
-            if (Schedules.IsStale(at, PlannedStops.ScheduleUnixMs(view), view.State.Settings))
+            if (view.Memory.CandidateReplay is not { HasWaited: true } && Schedules.IsStale(at, PlannedStops.ScheduleUnixMs(view), view.State.Settings))
                 return Decision.Do(NodeRule.SwitchoverStale, $"cancelling the scheduled switchover, because it could not run at {request.ScheduledAtText}",
                     new Propose(new ClearHandover(request.RequestIndex, $"the switchover could not run at its scheduled time {request.ScheduledAtText}")));
         }
@@ -56,13 +56,13 @@ internal static class SwitchoverDecisions
             return Decision.Do(NodeRule.SwitchoverOtherLeader, "the candidate of the request is the primary now",
                 new Propose(new ClearHandover(request.RequestIndex, $"{view.Self} was promoted")));
         if (CancelAgain(view, request) is { } cancelled) return cancelled;
-        if ((StallDecisions.FenceForFailover(view, led, request) ?? ArchiveFailoverDecisions.WhenRunning(view, led, request)) is { } failover) return failover;
-        SwitchoverChoice choice = SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, true);
-        return choice.Candidate is { } candidate
-            ? PoolerDecisions.HoldClients(view, request, candidate)
+        if ((StallDecisions.FenceForFailover(view, request) ?? ArchiveFailoverDecisions.WhenRunning(view, request)) is { } failover) return failover;
+        TakeoverAssessment choice = Takeover.Assess(view.State, TakeoverPurpose.Switchover).Only(request.Candidate);
+        return choice.Best() is { } candidate
+            ? AwaitReplay(view) ?? PoolerDecisions.HoldClients(view, request, candidate)
                 ?? Decision.Do(NodeRule.SwitchoverStop, $"switching over to {candidate}: stopping PostgreSQL{ArchiveBacklog(view)}",
                     new RunAction(new StopAction(true) { IsPrepared = PoolerDecisions.HoldsClients(view, request) }))
-            : AwaitCandidate(view, led, request)
+            : AwaitCandidate(view, request)
                 ?? Decision.Do(NodeRule.SwitchoverNoCandidate, choice.Refusal, new Propose(new ClearHandover(request.RequestIndex, choice.Refusal)));
     }
 
@@ -75,25 +75,30 @@ internal static class SwitchoverDecisions
     /// <summary>The next value of <see cref="NodeMemory.CandidateLag"/>.</summary>
     internal static (long RequestIndex, long SinceMs)? ObserveCandidateLag((long RequestIndex, long SinceMs)? before, NodeObservation world) =>
         world.State is { Leadership: Led led, Handover: { } request } && led.Lease.Holder == world.Self && request.IsDue(world.UnixNowMs)
-        && LaggingCandidate(world, led, request, primaryRuns: true) is not null
+        && LaggingCandidate(world, request, primaryRuns: true) is not null
             ? before?.RequestIndex == request.RequestIndex ? before : (request.RequestIndex, world.NowMs)
             : null;
 
-    private static NodeName? LaggingCandidate(NodeObservation world, Led led, HandoverRequest request, bool primaryRuns) =>
-        SwitchoverRules.Choose(world.State, world.Self, request, led.Promotion.Timeline, primaryRuns).Candidate is null
-            ? SwitchoverRules.Choose(SwitchoverRules.WithoutLag(world.State), world.Self, request, led.Promotion.Timeline, primaryRuns).Candidate
-            : null;
+    private static NodeName? LaggingCandidate(NodeObservation world, HandoverRequest request, bool primaryRuns)
+    {
+        TakeoverAssessment choice = Takeover.Assess(world.State, primaryRuns ? TakeoverPurpose.Switchover : TakeoverPurpose.ManualFailover)
+            .Only(request.Candidate);
+        return choice.Best() is null ? choice.Best(primaryRuns ? ObstacleKind.Reconnection : ObstacleKind.Lag) : null;
+    }
 
-    private static Decision? AwaitCandidate(NodeView view, Led led, HandoverRequest request) =>
-        view.NowMs - (view.Memory.CandidateLag?.SinceMs ?? view.NowMs) < SwitchoverRules.CandidateWaitMs
-        && LaggingCandidate(view.Observed, led, request, primaryRuns: true) is { } candidate
+    private static Decision? AwaitReplay(NodeView view) =>
+        view.Memory.CandidateReplay is { IsOver: false } wait ? Decision.Wait(NodeRule.SwitchoverCatchUp, wait.Progress) : null;
+
+    private static Decision? AwaitCandidate(NodeView view, HandoverRequest request) =>
+        view.NowMs - (view.Memory.CandidateLag?.SinceMs ?? view.NowMs) < Takeover.CandidateWaitMs
+        && LaggingCandidate(view.Observed, request, primaryRuns: true) is { } candidate
             ? Decision.Wait(NodeRule.SwitchoverCatchUp,
-                $"waiting up to {SwitchoverRules.CandidateWaitMs / 1000} s for {candidate} to catch up before the switchover")
+                $"waiting up to {Takeover.CandidateWaitMs / 1000} s for {candidate} to catch up before the switchover")
             : null;
 
-    internal static Decision? AwaitLastReport(NodeView view, Led led, HandoverRequest request) =>
+    internal static Decision? AwaitLastReport(NodeView view, HandoverRequest request) =>
         view.Memory.Actions.Last is { Kind: ActionKind.Stop, Succeeded: true } stop && view.NowMs - stop.EndedMs < LastReportMs
-        && LaggingCandidate(view.Observed, led, request, primaryRuns: false) is { } candidate
+        && LaggingCandidate(view.Observed, request, primaryRuns: false) is { } candidate
             ? Decision.Wait(NodeRule.SwitchoverCatchUp, $"PostgreSQL is stopped; waiting for {candidate} to report the last WAL")
             : null;
 }

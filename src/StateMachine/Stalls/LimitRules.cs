@@ -70,7 +70,7 @@ public static class LimitRules
     {
         long standstillMs = Math.Max(StallLimits.ShortestDefaultMs, view.State.Settings.TtlMs);
         // Without another candidate, a restart still removes a hung process. The limit doubles, in case the promotion is only slow.
-        if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)) return new(standstillMs << Math.Min(failures, MostPromotionDoublings));
+        if (!Takeover.IsFailoverPossible(view.State)) return new(standstillMs << Math.Min(failures, MostPromotionDoublings));
         return new(standstillMs, view.Traits.RestoresFromArchive && ArchivedWalRules.Need(view) == ArchiveNeed.Needed ? null : startMs);
     }
 

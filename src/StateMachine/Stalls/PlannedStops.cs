@@ -53,6 +53,7 @@ internal static class PlannedStops
     /// <summary>Adds the preparation to a report. A short one is announced only if a standby has to react.</summary>
     public static MemberReport Announce(MemberReport report, NodeObservation world, NodeMemory memory)
     {
+        if (memory.CandidateReplay is { IsOver: false } replay) return report with { ActionProgress = replay.Progress };
         if (world.State.Leader != world.Self || Current(world, memory) is not { } preparation) return report;
         bool isLong = (preparation.EndedMs ?? world.NowMs) - preparation.BeganMs >= ShownAfterMs;
         return report with

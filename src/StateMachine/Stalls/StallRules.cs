@@ -124,8 +124,8 @@ public static class StallRules
     {
         if (StallLimits.WhyNothingIsDone(view.Observed) is { } idle) return idle;
         if (StallTracker.NeedsOperator(view.Memory.Stall.Cause)) return "a failover would be unsafe";
-        if (view.State.Leadership is not Led led || !StallLimits.HasQuorum(view.Observed, view.Observed.Raft.Timers.LeaseAtMs)) return "the Raft group has no quorum";
-        if (!SwitchoverRules.IsFailoverPossible(view.State, view.Self, led.Promotion.Timeline)) return NoCandidate;
+        if (view.State.Leadership is not Led || !StallLimits.HasQuorum(view.Observed, view.Observed.Raft.Timers.LeaseAtMs)) return "the Raft group has no quorum";
+        if (!Takeover.IsFailoverPossible(view.State)) return NoCandidate;
         Lsn needed = view.Memory.Stall.Cause == StallCause.Unreachable ? view.Memory.Stall.CommitLsn : default;
         return !needed.IsValid || StallLimits.Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }

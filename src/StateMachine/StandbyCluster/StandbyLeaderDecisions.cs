@@ -28,7 +28,7 @@ internal static class StandbyLeaderDecisions
         // Nobody else would finish it where there is no other member; where there is, that one is not kept waiting for a remote primary which may never come
         // back.
         if (view.Data is UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: null }
-            && !(RetryRules.FailedHere(view, ActionKind.Rewind) && SwitchoverRules.IsFailoverPossible(view.State, view.Self, default)))
+            && !(RetryRules.FailedHere(view, ActionKind.Rewind) && Takeover.IsFailoverPossible(view.State)))
             return StandbyClusterDecisions.RewindToRemote(view, "an interrupted pg_rewind left the data directory unusable");
         if (view.Data is not PresentData) return LeaseDecisions.LostData(view, lease);
         if (RemoteOutageDecisions.LeaveToConnectedMember(view, lease) is { } leave) return leave;
@@ -48,7 +48,7 @@ internal static class StandbyLeaderDecisions
                 LeaderDecisions.GiveUpStart(view, HungServer.HungReason),
             ServerRefusing refusing when led is null && view.NowMs - refusing.SinceMs > view.State.Settings.TtlMs && !view.State.Settings.Pause =>
                 LeaderDecisions.GiveUpStart(view, refusing.Reason),
-            _ when led is not null && (HungServer.IsHung(view) || view.Server is ServerRefusing) && SwitchoverDecisions.SwitchAway(view, led) is { } away =>
+            _ when led is not null && (HungServer.IsHung(view) || view.Server is ServerRefusing) && SwitchoverDecisions.SwitchAway(view) is { } away =>
                 away,
             ServerUnresponsive when HungServer.IsHung(view) =>
                 Decision.Wait(NodeRule.LeaderUnresponsive, HungServer.Hung(view, "this member stays standby leader as long as its lease is renewed. Restart this member or switch over")),
@@ -60,12 +60,12 @@ internal static class StandbyLeaderDecisions
     private static Decision StartStandbyLeader(NodeView view, LeaderLease lease, Led? led)
     {
         if (led is not null && view.State.Handover is { } request && request.IsDue(view.UnixNowMs)
-            && SwitchoverRules.Choose(view.State, view.Self, request, led.Promotion.Timeline, false).Candidate is { } candidate)
+            && Takeover.CandidateFor(view.State, request) is { } candidate)
         {
             VacancyReason reason = request.Kind == HandoverKind.Failover ? VacancyReason.Failover : VacancyReason.Switchover;
             return LeaseDecisions.Release(view, lease, reason, $"{(reason == VacancyReason.Failover ? "failover" : "switchover")} from {view.Self} to {candidate}", candidate);
         }
-        if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && SwitchoverDecisions.AwaitLastReport(view, led, due) is { } report)
+        if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && SwitchoverDecisions.AwaitLastReport(view, due) is { } report)
             return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
         if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { IsTwin: false } remote && remote.Epoch == lease.Epoch
@@ -96,11 +96,11 @@ internal static class StandbyLeaderDecisions
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
         if (RecoveryDecisions.ResumeArchive(view, standby.Upstream) is { } resume) return resume;
-        if (RemoteTimelineDecisions.LeaveTwin(view, standby) is { } left) return SwitchoverDecisions.SwitchAway(view, led) ?? left;
+        if (RemoteTimelineDecisions.LeaveTwin(view, standby) is { } left) return SwitchoverDecisions.SwitchAway(view) ?? left;
         bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
         NodeName remote = StandbyClusterDecisions.RemoteOf(view);
         if (!RemotePrimary.Is(standby.Upstream) && RemoteTimelineDecisions.AwaitNewTimeline(view, WalOrigin.NewestTimeline(view.Data, standby)) is { } wait)
-            return SwitchoverDecisions.SwitchAway(view, led) ?? wait;
+            return SwitchoverDecisions.SwitchAway(view) ?? wait;
         if (standby.Upstream != remote || !marked)
         {
             return RetryRules.TooSoon(view, ActionKind.Follow)
@@ -111,7 +111,7 @@ internal static class StandbyLeaderDecisions
                         : "configuring the standby leader to follow the remote primary",
                     new RunAction(new FollowAction(remote) { Mark = FollowMark.Of(led.Promotion, view.State) }));
         }
-        if (SwitchoverDecisions.SwitchAway(view, led) is { } away) return away;
+        if (SwitchoverDecisions.SwitchAway(view) is { } away) return away;
         return (standby.IsStreaming && view.Memory.Replication.Replay.Reason is null) || view.State.Settings.Remote is not { Host.Length: > 0 }
             ? Decision.Wait(NodeRule.StandbySteady, $"no action. I am ({view.Self}), the standby leader with the lock")
             : WhenDisconnected(view, standby);

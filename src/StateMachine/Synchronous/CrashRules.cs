@@ -16,14 +16,14 @@ internal static class CrashRules
     private const long SavedWalBytes = 16 << 20;
 
     /// <summary>Whether the stopped primary of this node should release its lease instead of starting again.</summary>
-    public static bool FailsOver(NodeView view, Led led)
+    public static bool FailsOver(NodeView view)
     {
         ClusterState state = view.State;
         // A release cannot be taken back, so the Raft group must be known to work. Without pg_rewind this member could not rejoin.
         if (!ClusterChecks.ArePossible(state) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
             || view.Data is not PresentData { ShutDownCleanly: false, IsBackup: false, RedoLsn.IsValid: true, WalEnd: { } end } data) return false;
         Member[] standbys = [.. state.Sync.Standbys.Select(standby => state.Members.GetValueOrDefault(standby.Node)).OfType<Member>()
-            .Where(member => SwitchoverRules.WhyUnfit(SwitchoverRules.WithoutLag(state), member, led.Promotion.Timeline, primaryRuns: false) is null)];
+            .Where(member => Takeover.Judge(state, member, TakeoverPurpose.ManualFailover).IsEligible)];
         if (standbys.Length <= state.Sync.Quorum || !CanCommitAfterPromotion(view)) return false;
         // A restart keeps the logical slots that a promotion would lose.
         if (standbys.Any(static member => MemberTags.Of(member.Report).HasUnreadyFeeds)) return false;

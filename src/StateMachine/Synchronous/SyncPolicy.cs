@@ -49,6 +49,7 @@ public static class SyncPolicy
         DynamicConfiguration settings = state.Settings;
         int count = settings.SynchronousNodeCount;
         List<Candidate> able = [];
+        bool MayLead(Member member) => Takeover.Judge(state, member, TakeoverPurpose.InPrinciple).IsEligible;
         void Drop(SyncReason reason, Predicate<Candidate> isDropped)
         {
             if (passedOver is not null)
@@ -84,6 +85,7 @@ public static class SyncPolicy
         {
             int order = MayLead(right.Member).CompareTo(MayLead(left.Member));
             if (order == 0) order = left.Doubt.CompareTo(right.Doubt);
+            if (order == 0 && settings.RequiresLogicalSlots) order = left.Tags.HasUnreadyFeeds.CompareTo(right.Tags.HasUnreadyFeeds);
             if (order == 0) order = right.Tags.SyncPriority.CompareTo(left.Tags.SyncPriority);
             if (order == 0) order = right.IsMember.CompareTo(left.IsMember);
             if (order == 0) order = named.Standbys.Contains(right.Member.Name).CompareTo(named.Standbys.Contains(left.Member.Name));
@@ -92,7 +94,7 @@ public static class SyncPolicy
         });
         // Who cannot lead is of use for durability only: it comes last, and in quorum mode no more of them than are missing. Else they could confirm a commit
         // among themselves, and nobody could take over with it.
-        int leaders = able.Count(static one => MayLead(one.Member));
+        int leaders = able.Count(one => MayLead(one.Member));
         int most = settings.SynchronousMode != SynchronousMode.Quorum ? count : leaders == 0 ? able.Count : Math.Max(count, leaders);
         if (passedOver is not null)
             foreach (Candidate one in able.Skip(most)) passedOver[one.Member.Name] = MayLead(one.Member) ? SyncReason.Replaced : SyncReason.CannotLead;
@@ -112,6 +114,8 @@ public static class SyncPolicy
         if (ServerFacts.RowOf(server, member.Name) is { IsStreaming: true } row)
         {
             int doubt = view.Memory.Sync.Pulses.GetValueOrDefault(member.Name)?.DoubtAt(view.NowMs) ?? 0;
+            // An earlier delay keeps a standby from getting the role, but does not take the role from a standby that works.
+            if (isMember && doubt < StandbyPulse.Silent) doubt = 0;
             // Commits do not begin to wait for who confirms nothing.
             return isMember || doubt < StandbyPulse.Silent ? new(member, MemberTags.Of(member.Report), isMember, PositionOf(row, settings), doubt) : null;
         }
@@ -143,9 +147,6 @@ public static class SyncPolicy
         view.Memory.Sync.Pulses.GetValueOrDefault(name) is { IsSilent: true } ? SyncReason.Stalled
         : server.Standbys.Count(row => ApplicationNames.Matches(name, row.ApplicationName)) > 1 ? SyncReason.AmbiguousName
         : SyncReason.Disconnected;
-
-    /// <summary>Whether an election could choose it, as far as it says itself.</summary>
-    private static bool MayLead(Member member) => Fitness.WhyDeclines(member.Report) is null;
 
     /// <summary>What a commit waits for: <c>synchronous_commit</c> as far as the cluster's configuration says it.</summary>
     private static Lsn PositionOf(ConnectedStandby row, DynamicConfiguration settings) =>

@@ -23,7 +23,7 @@ public sealed class FitnessProperties
             // Scripts make a quorum at any feature level; agents do not.
             ClusterState asked =
                 state with { Members = state.Members.SetItem(member.Name, streaming), FeatureLevel = FeatureLevels.SupportedFeatureLevel };
-            if (SwitchoverRules.WhyUnfit(asked, streaming, led.Promotion.Timeline) is not null) continue;
+            if (!Takeover.Judge(asked, streaming, TakeoverPurpose.Switchover).IsEligible) continue;
             ElectionResult election = ElectionAfterSwitchover(asked, led, streaming);
             Assert.True(election.Winner?.Node == member.Name, string.Join("; ", election.Verdicts.Select(static verdict => verdict.Reason)));
         }

@@ -142,7 +142,9 @@ public sealed partial class ConsoleEndpointTests
         JsonNode told = JsonNode.Parse((await api.SendAsync("GET", "/explain")).Text)!;
         Assert.Equal(("Led", 1), ((string?)told["now"]!["kind"], told["changes"]!.AsArray().Count));
         Assert.Equal(
-            """[{"name":"node1","fit":true,"reason":null,"synchronous":false,"lag":0},{"name":"node2","fit":false,"reason":"nofailover is set","synchronous":false,"lag":0}]""", told["takeover"]!.ToJsonString());
+            """[{"name":"node1","fit":true,"reason":null,"synchronous":false,"lag":0,"replay_lag":0},"""
+                + """{"name":"node2","fit":false,"reason":"nofailover is set","synchronous":false,"lag":0,"code":"member.declines","replay_lag":0}]""",
+            told["takeover"]!.ToJsonString());
         Assert.Empty(JsonNode.Parse((await api.SendAsync("GET", "/explain?limit=0")).Text)!["changes"]!.AsArray());
         Assert.Equal(400, (await api.SendAsync("GET", "/explain?limit=all")).Status);
     }

@@ -29,7 +29,7 @@ public sealed class ArchiveFailoverTests
 
     [Theory]
     [InlineData(1000, "failover.fence")]
-    [InlineData(1100, "switchover.no-candidate")]
+    [InlineData(1100, "switchover.catch-up")]
     public void Primary_is_compared_by_a_position_read_after_the_request(ulong position, string rule)
     {
         Assert.Empty(Turn(Primary(1000), lookAgeMs: 500).Effects);

@@ -153,7 +153,8 @@ public sealed class DiskDecisionTests
         TestCluster cluster = Led("a", "b");
         cluster.Accept(new TouchMember(new("b"), Report("b") with { ReplicationState = "streaming", DiskTrouble = "the disk is full" }));
         var request = new HandoverRequest(HandoverKind.Switchover, new("a"), new NodeName("b"), null, null, 1);
-        Assert.Equal("no good candidates have been found: b: the disk is full", SwitchoverRules.Choose(cluster.State, new("a"), request, new(1), true).Refusal);
+        Assert.Equal("no good candidates have been found: b: the disk is full",
+            Takeover.Assess(cluster.State, TakeoverPurpose.Switchover).Only(request.Candidate).Refusal);
     }
 
     [Theory]

@@ -474,7 +474,7 @@ public sealed class FeedSlotTests
     {
         TestCluster cluster = Cluster(Logical[..^1] + $$""","logical_slots":"{{wanted}}"}""");
         Report(cluster, "b", MemberTags.WithUnreadyFeeds("{}"));
-        Assert.Equal("c", SwitchoverRules.Choose(cluster.State, A, null, new(1), true, null).Candidate?.Value);
+        Assert.Equal("c", Takeover.Assess(cluster.State, TakeoverPurpose.Switchover).Best()?.Value);
         cluster.Renew(endOfB);
         cluster.Expire();
         cluster.Accept(cluster.Stand("b", endOfB));

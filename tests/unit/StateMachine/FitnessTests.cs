@@ -24,17 +24,17 @@ public sealed class FitnessTests
         return cluster;
     }
 
-    private static SwitchoverChoice Choose(ClusterState state) =>
-        SwitchoverRules.Choose(state, A, new(HandoverKind.Switchover, A, C, null, null, 1), new(1), true);
+    private static TakeoverAssessment Choose(ClusterState state) =>
+        Takeover.Assess(state, TakeoverPurpose.Switchover).Only(C);
 
     [Fact]
     public void No_primary_stops_for_a_member_that_the_election_refuses()
     {
         TestCluster cluster = Streaming();
-        Assert.Equal(C, Choose(cluster.State).Candidate);
+        Assert.Equal(C, Choose(cluster.State).Best());
         ImmutableSortedDictionary<NodeName, string> without = ImmutableSortedDictionary<NodeName, string>.Empty.Add(A, "").Add(new("b"), "");
         ClusterState barred = cluster.State with { FailsafeTopology = without };
-        Assert.Null(Choose(barred).Candidate);
+        Assert.Null(Choose(barred).Best());
 
         cluster.Expire();
         cluster.Accept(cluster.Stand("c", 1000));
@@ -48,7 +48,7 @@ public sealed class FitnessTests
     {
         TestCluster cluster = Streaming();
         cluster.Accept(new TouchMember(C, TestCluster.Report("c", timeline: 2) with { ReplicationState = "streaming", ReceiveLsn = new(1000) }));
-        Assert.Null(Choose(cluster.State).Candidate);
+        Assert.Null(Choose(cluster.State).Best());
     }
 
     /// <summary>PostgreSQL streams on while its replay waits, and ends when it is promoted.</summary>
@@ -59,7 +59,7 @@ public sealed class FitnessTests
     {
         TestCluster cluster = Streaming();
         Report(cluster, world => world.WithServer((StandbyServer)world.Server with { LowLimits = low }));
-        Assert.Equal(isCandidate, Choose(cluster.State).Candidate == C);
+        Assert.Equal(isCandidate, Choose(cluster.State).Best() == C);
     }
 
     /// <summary>Both decline every election, and the primary would have stopped for nothing.</summary>
@@ -69,16 +69,16 @@ public sealed class FitnessTests
         TestCluster cluster = Streaming();
         long ttl = cluster.State.Settings.TtlMs;
         Report(cluster, static world => world);
-        Assert.Equal(C, Choose(cluster.State).Candidate);
+        Assert.Equal(C, Choose(cluster.State).Best());
         MemberReport unguarded = Report(cluster, world => world.WithGuardMissingSinceMs(world.NowMs - ttl).WithGuardProblem("it ended"));
-        Assert.Null(Choose(cluster.State).Candidate);
+        Assert.Null(Choose(cluster.State).Best());
         Assert.Contains("it ended", unguarded.Note);
 
         cluster.Renew(2_000);
         cluster.Accept(new TouchMember(A, TestCluster.Report("a") with { Role = PostgresRole.Primary }));
         Report(cluster, static world =>
             world, NodeMemory.Empty with { Replication = NodeMemory.Empty.Replication with { Replay = new(TestCluster.Data("c"), new(1000), 0, 0, 0, "a bad record") } });
-        Assert.Null(Choose(cluster.State).Candidate);
+        Assert.Null(Choose(cluster.State).Best());
     }
 
     /// <summary>That a certificate ends may be said for two weeks.</summary>

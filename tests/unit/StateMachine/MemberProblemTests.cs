@@ -79,9 +79,9 @@ public sealed class MemberProblemTests
     [Fact]
     public void The_successor_in_synchronous_mode_is_the_synchronous_standby_whatever_its_lag()
     {
-        cluster.Accept(cluster.Sync(0, "b"));
+        cluster.Upgraded().Accept(cluster.Sync(0, "b"));
         cluster.Renew(100_000_000);
-        cluster.Accept(new TouchMember(C, TestCluster.Report("c") with { ReceiveLsn = new(100_000_000) }));
+        cluster.Accept(new TouchMember(C, cluster.State.Members[C].Report with { ReceiveLsn = new(100_000_000) }));
         Assert.Equal(B, Succession.Of(cluster.State, 5_000)!.Candidate);
         cluster.Silence("b");
         Assert.Null(Succession.Of(cluster.State, 5_000)!.Candidate);

@@ -148,7 +148,7 @@ public sealed class NodeModeTests
     public void A_handover_goes_to_neither_unless_a_failover_names_the_one_in_maintenance()
     {
         TestCluster cluster = Led();
-        string? WhyNot(NodeName node) => SwitchoverRules.WhyUnfit(cluster.State, cluster.State.Members[node], new(1));
+        string? WhyNot(NodeName node) => Takeover.Judge(cluster.State, cluster.State.Members[node], TakeoverPurpose.Switchover).Obstacle()?.Reason;
         Assert.Null(WhyNot(B));
         cluster.By = Ann;
         cluster.Accept(new SetNodeMode(B, NodeMode.Maintenance, null));
@@ -206,7 +206,7 @@ public sealed class NodeModeTests
     {
         TestCluster cluster = Led();
         foreach (NodeName node in new[] { B, C }) cluster.Accept(new SetNodeMode(node, mode, null));
-        Assert.Equal(expected, SwitchoverRules.IsFailoverPossible(cluster.State, A, new(1)));
+        Assert.Equal(expected, Takeover.IsFailoverPossible(cluster.State));
     }
 
     [Fact]

@@ -25,7 +25,7 @@ public sealed class OutdatedPositionTests
     }
 
     [Fact]
-    public void Synchronous_standby_stays_fit_for_a_switchover() => Assert.Null(SwitchoverRules.WhyUnfit(cluster.State, cluster.State.Members[B], new(1)));
+    public void Synchronous_standby_stays_fit_for_a_switchover() => Assert.Equal(B, Takeover.Assess(cluster.State, TakeoverPurpose.Switchover).Best());
 
     [Theory]
     [InlineData(NextSegment, true)]

@@ -124,7 +124,7 @@ public sealed class ProtectionTests
         TestCluster cluster = Led("a", "b", "c");
         MemberReport report = cluster.State.Members[new("b")].Report with { WatchdogFailed = true };
         cluster.Accept(new TouchMember(new("b"), report));
-        Assert.Equal("not watchdog capable", SwitchoverRules.WhyUnfit(cluster.State, cluster.State.Members[new("b")], default, false));
+        Assert.Equal("not watchdog capable", Takeover.Judge(cluster.State, cluster.State.Members[new("b")], TakeoverPurpose.ManualFailover).Obstacle()?.Reason);
     }
 
     private static DynamicConfiguration Settings(string json) => DynamicConfiguration.ReadAccepted(json);

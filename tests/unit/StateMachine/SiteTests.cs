@@ -47,7 +47,7 @@ public sealed class SiteTests
     public void A_switchover_stays_in_the_site_or_goes_to_the_one_that_is_named()
     {
         TestCluster cluster = Cluster(FeatureLevels.SitesLevel, ("a", "east", 1), ("b", "east", 1), ("c", "west", 9));
-        NodeName? To(string? site) => SwitchoverRules.Choose(cluster.State, new("a"), null, new(1), true, site).Candidate;
+        NodeName? To(string? site) => Takeover.Assess(cluster.State, TakeoverPurpose.Switchover).Only(null, site).Best();
         Assert.Equal(("b", "c", null), (To(null)?.Value, To("west")?.Value, To("north")?.Value));
     }
 

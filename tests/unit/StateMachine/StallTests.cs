@@ -301,7 +301,7 @@ public sealed class StallTests
 
     [Theory]
     [InlineData(true, "failover.fence")]
-    [InlineData(false, "switchover.no-candidate")]
+    [InlineData(false, "switchover.catch-up")]
     public void Operator_fails_over_to_a_standby_that_does_not_stream_only_if_it_cannot_connect(bool cannotConnect, string rule)
     {
         if (cannotConnect) CannotReach("b");

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Decisions;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
@@ -150,5 +151,30 @@ public sealed class SyncPolicyTests
         SyncMemory done = SyncMemory.Empty with { Proof = new(wanted, new(1800), all, cluster.Lease.Epoch) };
         SetSyncState set = Assert.IsType<SetSyncState>(Next(done, wanted, null).Command);
         Assert.Equal((1, "c d"), (set.Quorum, string.Join(' ', set.Standbys.Select(static member => member.Node.Value))));
+    }
+
+    [Theory]
+    [InlineData("", "b")]
+    [InlineData(""","logical_slots":"required" """, "c")]
+    public void Required_logical_slots_move_the_role_to_a_standby_with_ready_copies(string setting, string expected)
+    {
+        TestCluster cluster = Cluster($$"""{"synchronous_mode":true{{setting}}}""");
+        cluster.Accept(cluster.Sync(0, "b"));
+        Tell(cluster, "b", static report => report with { TagsJson = MemberTags.WithUnreadyFeeds("{}") });
+        Assert.Equal(expected, Chosen(cluster, Row("b"), Row("c")));
+    }
+
+    [Theory]
+    [InlineData("b", "b")]
+    [InlineData("d", "c")]
+    public void An_earlier_delay_counts_only_against_a_standby_without_the_role(string synchronous, string expected)
+    {
+        TestCluster cluster = Cluster("""{"synchronous_mode":true}""");
+        cluster.Accept(cluster.Sync(0, synchronous));
+        PrimaryServer server = new(new(1), new(1000), new(1), new(900), []) { Standbys = [Row("b"), Row("c")] };
+        NodeView view = cluster.View(A, server);
+        var pulses = view.Memory.Sync.Pulses.Add(B, new(new(1000), view.NowMs, false, 0) { DoubtedUntilMs = view.NowMs + 1 });
+        view = view with { Memory = view.Memory with { Sync = view.Memory.Sync with { Pulses = pulses } } };
+        Assert.Equal(expected, Assert.Single(SyncPolicy.Choose(view, server, ImmutableSortedDictionary<NodeName, long>.Empty)).Node.Value);
     }
 }

@@ -85,7 +85,7 @@ function showNotices({ cluster, explain }) {
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
-    (cluster.raft?.warnings ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
+    (cluster.raft?.warnings ?? []).concat(explain.problem ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
     operation && el('p.notice', { 'data-key': 'operation' }, `Operation ${operation.id} (${operation.kind}) is in the step ${operation.step}`
       + `${operation.member ? ` on ${operation.member}` : ''}${operation.waiting_for ? `, waiting for ${operation.waiting_for}` : ''}.`),
     planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${clock(Date.parse(planned.at))}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),

@@ -1,9 +1,8 @@
-using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Apply;
+namespace Patroni.Raft.StateMachine.Members;
 
 /// <summary>Judges a candidate whose timeline is above the last recorded promotion.</summary>
 public static class Lineages

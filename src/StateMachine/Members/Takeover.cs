@@ -1,0 +1,98 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>Answers which members can take over from the leader, from their last reports.</summary>
+public static class Takeover
+{
+    /// <summary>The problem that an election would have no winner now.</summary>
+    public const string NoCandidateCode = "availability.no-candidate";
+
+    /// <summary>The problem that no replica could be elected even if all of them ran and had caught up.</summary>
+    public const string NoEligibleMemberCode = "availability.no-eligible-member";
+
+    /// <summary>How long a candidate gets to catch up before the primary stops, and again to answer in the election, in milliseconds.</summary>
+    internal const long CandidateWaitMs = 10_000;
+
+    /// <summary>Judges and ranks every member but the leader.</summary>
+    public static TakeoverAssessment Assess(ClusterState state, TakeoverPurpose purpose)
+    {
+        TakeoverVerdict[] verdicts =
+            [.. state.Members.Values.Where(member => member.Name != state.Leader).Select(member => Check(state, member, purpose))];
+        if (purpose == TakeoverPurpose.AutomaticFailover) return PredictElection(state, verdicts);
+        // A primary that stops sends all its WAL to every standby, so the positions in reports of different ages decide last.
+        Lsn? end = purpose == TakeoverPurpose.ManualFailover ? null : new(long.MaxValue);
+        return new([.. verdicts.OrderBy(one => CandidacyOf(state, one.Member, end), new CandidateOrder(state, state.Leader, isPlanned: true))
+            .ThenByDescending(static one => one.Member.Report.ReachedLsn)]);
+    }
+
+    /// <summary>The verdict on one member.</summary>
+    public static TakeoverVerdict Judge(ClusterState state, Member member, TakeoverPurpose purpose) => purpose == TakeoverPurpose.AutomaticFailover
+        ? Assess(state, purpose).Verdicts.Single(one => one.Member.Name == member.Name)
+        : Check(state, member, purpose);
+
+    /// <summary>Whether an election would have a winner other than the leader.</summary>
+    public static bool IsFailoverPossible(ClusterState state) => Assess(state, TakeoverPurpose.AutomaticFailover).Best() is not null;
+
+    /// <summary>The member to which a request would go if the primary were down, or null.</summary>
+    public static NodeName? CandidateFor(ClusterState state, HandoverRequest request) =>
+        Assess(state, TakeoverPurpose.ManualFailover).Only(request.Candidate).Best();
+
+    /// <summary>Why no member could replace a working leader, or null. A pause and a cluster of one member have their own warnings.</summary>
+    public static MemberProblem? Problem(ClusterState state)
+    {
+        if (state is not { Leadership: Led, Settings.Pause: false, Members.Count: > 1 }) return null;
+        TakeoverAssessment now = Assess(state, TakeoverPurpose.AutomaticFailover);
+        // Under load, the age of a report alone can look like lag.
+        if (now.Best(ObstacleKind.Lag) is not null) return null;
+        TakeoverAssessment ever = Assess(state, TakeoverPurpose.InPrinciple);
+        return ever.Best() is null
+            ? new(NoEligibleMemberCode, $"no member can take over ({ever.Refusals}); remove one of these causes, or add a member")
+            : new(NoCandidateCode, $"no member can take over now ({now.Refusals}); 'patroni-raft list' shows what the replicas are doing");
+    }
+
+    /// <summary>The bytes of WAL that a member has received and not yet replayed.</summary>
+    public static long ReplayLag(MemberReport report) => report.ReplayLsn.IsValid ? Lsn.Lag(report.ReplayLsn, report.ReachedLsn) : 0;
+
+    private static TakeoverVerdict Check(ClusterState state, Member member, TakeoverPurpose purpose) => new(member, TakeoverChecks.Run(state, member, purpose));
+
+    /// <summary>A running standby that cannot win still confirms the others' WAL in quorum mode, as a candidate with priority 0.</summary>
+    private static TakeoverAssessment PredictElection(ClusterState state, TakeoverVerdict[] verdicts)
+    {
+        ImmutableSortedDictionary<NodeName, Stand> stands = verdicts
+            .Where(static one => one.IsEligible
+                || one.Member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica, DiskTrouble: "" } })
+            .Select(one => one.IsEligible ? CandidacyOf(state, one.Member) : CandidacyOf(state, one.Member) with { FailoverPriority = 0 })
+            .ToImmutableSortedDictionary(static stand => stand.Node, static stand => stand);
+        Vacancy vacancy = state.Vacancy ?? new(default, VacancyReason.LeaseExpired, Grounds.None, state.Leader, null, default,
+            state.Lease?.KnownLsn ?? default, stands, ImmutableSortedDictionary<NodeName, Decline>.Empty, state.Lease?.Barred ?? [], 0, 0);
+        CandidateVerdict[] ranked =
+            [.. ElectionRules.Judge(state, vacancy with { Stands = stands.SetItems(vacancy.Stands).RemoveRange(vacancy.Declines.Keys) }).Verdicts];
+        return new([.. from one in verdicts
+                       let rank = Array.FindIndex(ranked, result => result.Node == one.Member.Name)
+                       orderby rank < 0, rank
+                       select one.IsEligible && ranked[rank] is { Eligible: false } refused
+                           ? one with { Obstacles = [ObstacleOf(refused, one.Member)] }
+                           : one]);
+    }
+
+    private static TakeoverObstacle ObstacleOf(CandidateVerdict refused, Member member) => new(
+        refused.Why.Code is { Length: > 0 } code ? code : "election.declined", refused.Reason,
+        refused.Rule == VerdictRule.Lag && member.Report.ReplicationState == "streaming" ? ObstacleKind.Lag : ObstacleKind.Lasting);
+
+    /// <summary>A report has no timeline history, so the recorded one is assumed.</summary>
+    private static Stand CandidacyOf(ClusterState state, Member member, Lsn? endOfWal = null)
+    {
+        MemberReport report = member.Report;
+        Lsn end = endOfWal ?? report.ReachedLsn;
+        Promotion? latest = state.LatestPromotion;
+        ImmutableArray<TimelineFork> history = latest is { ParentTimeline.IsKnown: true } ? [new(latest.ParentTimeline, latest.ForkLsn)] : [];
+        if (report.Timeline > latest?.Timeline) history = history.Add(new(latest.Timeline, end));
+        return new(default, member.Name, report.Incarnation, report.Timeline, end.As<ProvenEnd>(), new(end.Value - (ulong)ReplayLag(report)),
+            MemberTags.Of(report).FailoverPriority, history, 0)
+        { Continuity = report.IsReverted ? DataContinuity.Reverted : DataContinuity.Continuous };
+    }
+}

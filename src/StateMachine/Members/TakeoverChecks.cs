@@ -1,0 +1,82 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>The checks that judge one member by its last report.</summary>
+internal static class TakeoverChecks
+{
+    private const TakeoverPurpose Requested = TakeoverPurpose.ManualFailover | TakeoverPurpose.Switchover;
+    private const TakeoverPurpose Now = Requested | TakeoverPurpose.AutomaticFailover, Always = Now | TakeoverPurpose.InPrinciple;
+
+    private static readonly Check[] Table =
+    [
+        new("member.absent", Now, static (_, member) => member.Presence != MemberPresence.Alive ? "the agent is not reporting" : null),
+        new("member.maintenance", Requested, InMaintenance),
+        new("member.stopped", Now, IsStopped),
+        new("member.not-replica", Now, IsNoReplica, ObstacleKind.Reconnection),
+        new("member.non-voter", Always, static (state, member) => NonVoterRules.WhyNotPromoted(state, member.Name)),
+        new("member.declines", Always, static (_, member) => Fitness.WhyDeclines(member.Report)),
+        new("member.nosync", TakeoverPurpose.InPrinciple, IsNeverSynchronous),
+        new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),
+        new("member.timeline", Requested, IsOnOtherTimeline, ObstacleKind.Reconnection),
+        new("member.no-position", TakeoverPurpose.AutomaticFailover,
+            static (_, member) => member.Report.Timeline.IsKnown ? null : "PostgreSQL has not reported its WAL position"),
+        new("member.unsafe", Requested, static (state, member) => ElectionRefusal(state, member)?.Why.Sentence),
+        // A standby that confirms every commit has them all, although its report can be older than the primary's.
+        new("member.lag", TakeoverPurpose.Switchover,
+            static (state, member) => state.Sync.Quorum == 0 && IsSynchronous(state, member) ? null : Lags(state, member), ObstacleKind.Lag),
+        new("member.lag", TakeoverPurpose.ManualFailover, static (state, member) => IsSynchronous(state, member) ? null : Lags(state, member), ObstacleKind.Lag),
+    ];
+
+    public static ImmutableArray<TakeoverObstacle> Run(ClusterState state, Member member, TakeoverPurpose purpose)
+    {
+        ImmutableArray<TakeoverObstacle> found = [];
+        foreach (Check check in Table)
+            if (check.Purposes.HasFlag(purpose) && check.Why(state, member) is { } reason) found = found.Add(new(check.Code, reason, check.Kind));
+        return found;
+    }
+
+    private static string? InMaintenance(ClusterState state, Member member) =>
+        Fitness.IsWanted(state, member.Name) ? null : member.Maintenance?.After("the member was put into node maintenance");
+
+    /// <summary>A standby whose start waits for the archive can continue once an operator has accepted the loss.</summary>
+    private static string? IsStopped(ClusterState state, Member member) => member.Report.State == PostgresState.Running
+        || (state.Leadership is not Led && Fitness.AcceptsDataLoss(state, member.Name)
+            && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs))
+            ? null
+            : "PostgreSQL is not running";
+
+    private static string? IsNoReplica(ClusterState state, Member member) =>
+        member.Report.Role != PostgresRole.Replica ? "the member is not a replica yet" : null;
+
+    private static string? IsNeverSynchronous(ClusterState state, Member member) =>
+        state.Sync.Leader is not null && !IsSynchronous(state, member) && MemberTags.Of(member.Report) is { NoSync: true } or { NoStream: true }
+            ? "nosync or nostream is set, and only a synchronous standby can be elected"
+            : null;
+
+    private static string? IsNotStreaming(ClusterState state, Member member) =>
+        member.Report.ReplicationState != "streaming" ? "the member is not streaming from the leader" : null;
+
+    private static string? IsOnOtherTimeline(ClusterState state, Member member) =>
+        state.Leadership is Led { Promotion.Timeline: { IsKnown: true } timeline } && member.Report.Timeline is var own && own != timeline
+            ? $"the member is on timeline {own}, {(own < timeline ? "behind" : "ahead of")} the leader's timeline {timeline}"
+            : Fitness.OffLineage(state, member.Report.Timeline, null)?.Why.Sentence;
+
+    /// <summary>Only a candidacy has the timeline history. A report shows the timeline that replay has reached.</summary>
+    private static (VerdictRule Rule, Grounds Why)? ElectionRefusal(ClusterState state, Member member) =>
+        Fitness.Refusal(state, member.Name, member.Report.Incarnation) ?? (state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
+            ? Fitness.OffLineage(state, stand.Timeline, stand.History) ?? Lineages.Unexplained(state, stand)
+            : null);
+
+    private static bool IsSynchronous(ClusterState state, Member member) => state.Sync.Contains(member.Name, member.Report.Incarnation);
+
+    private static string? Lags(ClusterState state, Member member) =>
+        Lsn.Lag(member.Report.ReachedLsn, state.Lease?.KnownLsn ?? default) is var lag && lag > state.Settings.MaximumLagOnFailover
+            ? $"replication lag is {lag} bytes; maximum_lag_on_failover is {state.Settings.MaximumLagOnFailover}"
+            : null;
+
+    private sealed record Check(string Code, TakeoverPurpose Purposes, Func<ClusterState, Member, string?> Why, ObstacleKind Kind = ObstacleKind.Lasting);
+}
