@@ -17,7 +17,8 @@ public sealed class GroupTests
         var seed = int.Parse(Environment.GetEnvironmentVariable("RAFT_SOAK_SEED") ?? "1");
         using var group = await DriverGroup.StartAsync(3, 0, [.. Quick, "--transport", transport]);
         var report = await new KillSoak(group, seed).RunAsync(TimeSpan.FromMinutes(minutes));
-        Assert.True(report is { Lost: 0, Duplicated: 0, Divergent: 0, Acknowledged: > 50, Kills: > 0 }, $"{transport}, seed {seed}: {report}");
+        Assert.True(report is { Lost: 0, Duplicated: 0, Divergent: 0, Acknowledged: > KillSoak.LeastAcknowledged, Kills: > 0 },
+            $"{transport}, seed {seed}: {report}");
     }
 
     [Theory]

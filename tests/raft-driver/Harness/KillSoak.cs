@@ -21,7 +21,11 @@ public sealed record SoakReport(
 /// </summary>
 public sealed class KillSoak(DriverGroup group, int seed)
 {
+    /// <summary>A run with fewer acknowledged proposals proves too little.</summary>
+    public const int LeastAcknowledged = 50;
+
     private const int Proposers = 8;
+    private static readonly TimeSpan LongestExtension = TimeSpan.FromMinutes(3);
     private readonly ConcurrentDictionary<(ulong Proposer, ulong Sequence), int> acknowledged = new();
     private readonly Random random = new(seed);
     private int unknown;
@@ -31,12 +35,14 @@ public sealed class KillSoak(DriverGroup group, int seed)
     private int wholeKills;
     private int stops;
 
+    /// <summary>Injects faults for the duration. On a busy machine, the run continues until it has done enough work.</summary>
     public async Task<SoakReport> RunAsync(TimeSpan duration)
     {
         var clock = Stopwatch.StartNew();
         using var end = new CancellationTokenSource();
         var proposing = Enumerable.Range(1, Proposers).Select(proposer => ProposeAsync((ulong)proposer, end.Token)).ToArray();
-        while (clock.Elapsed < duration)
+        while (clock.Elapsed < duration
+            || ((kills == 0 || acknowledged.Count <= LeastAcknowledged) && clock.Elapsed < duration + LongestExtension))
         {
             await DisturbAsync();
         }
