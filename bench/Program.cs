@@ -48,6 +48,7 @@ const string Usage = """
     """;
 
 var values = new Dictionary<string, string>();
+Wait.IsPrecise = true;
 for (var i = 0; i < args.Length; i += 2)
 {
     if (!args[i].StartsWith("--", StringComparison.Ordinal) || i + 1 == args.Length || !Usage.Contains(args[i] + " ", StringComparison.Ordinal))

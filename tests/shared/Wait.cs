@@ -7,6 +7,12 @@ internal static class Wait
 {
     public const int Seconds = 120;
 
+    /// <summary>A check often starts a PostgreSQL backend or a command, so a long wait polls less often and leaves the processors to the clusters.</summary>
+    private const int ShortestPauseMs = 50, LongestPauseMs = 300;
+
+    /// <summary>Whether waits are measured, and therefore always poll at the shortest interval.</summary>
+    public static bool IsPrecise { get; set; }
+
     public static Task UntilAsync(string what, Func<Task<bool>> condition, int seconds = Seconds) =>
         ForAsync(what, async () => await condition() ? what : null, seconds);
 
@@ -21,7 +27,7 @@ internal static class Wait
         {
             if (await value() is { } found) return found;
             if (watch.Elapsed > TimeSpan.FromSeconds(seconds)) throw new TimeoutException($"after {seconds} s still waiting for: {what}");
-            await Task.Delay(50);
+            await Task.Delay(IsPrecise ? ShortestPauseMs : (int)Math.Clamp(watch.ElapsedMilliseconds / 8, ShortestPauseMs, LongestPauseMs));
         }
     }
 }
