@@ -1,4 +1,5 @@
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
@@ -35,6 +36,10 @@ public sealed partial class ActionExecutor
         if (!permits(action.Epoch)) return new($"the lease of epoch {action.Epoch} expired before the promotion started");
         // First: what is left of another group would take the mark of this promotion along when it goes.
         DataIncarnation.Mark(instance.Settings.DataDir, self, instance.Group);
+        if (action.Skips is { } skipped) new ForeignTimelines(instance.Settings).Reserve(skipped);
+        // The abandoned promotion may have archived this segment as .partial, and a command that refuses to overwrite would then fail
+        // forever. PostgreSQL makes no .partial file of a segment that is marked as archived. Recovery reads the new timeline's copy.
+        if (action.Skips?.LastSegment is { } last) new ArchiveStatus(instance.Settings.DataDir).Skip(last);
         var mark = new PromotionMarkFile(action.Epoch, action.From ?? context.Timeline, self, context.Incarnation);
         if (instance.Controller.Current is not { } postmaster) return new($"PostgreSQL in {instance.Settings.DataDir} is not running");
         if (instance.Controller.Promote(mark) is SignalResult.Refused refused) return new(refused.Reason);

@@ -138,14 +138,15 @@ public sealed partial class ActionExecutor
     {
         if (role is not ConfiguredRole.Standby) return default;
         bool withoutArchive = limits.Archive == ArchiveUse.Never;
-        if (CurrentState?.Invoke() is not { } state || TimelineRules.Recorded(state) is not { } recorded) return (null, withoutArchive);
+        if (CurrentState?.Invoke() is not { } state) return (null, withoutArchive);
+        if (TimelineRules.Recorded(state) is not { } recorded) return (state.Leader == self ? state.Lease!.SupersedingTimeline : null, withoutArchive);
         var timelines = new ForeignTimelines(instance.Settings);
         bool? isForeign = withoutArchive ? false : await timelines.IsArchivedAsync(recorded.Next, TimeSpan.FromMilliseconds(limits.HistoryMs), cancellation);
         withoutArchive |= isForeign is null && limits.Archive == ArchiveUse.IfFast;
         PostgresAddress? leader = state.Leader is { } holder && holder != self ? AddressOf(state, holder) : null;
-        TimelineId? selected =
-            await timelines.PrepareAsync(recorded, own => TimelineRules.SkipsAfter(state, own), leader, isForeign ?? !withoutArchive, cancellation);
-        if (selected is not null) LogFixedTimeline(recorded.Value);
+        TimelineId? selected = await timelines.PrepareAsync(recorded, own => TimelineRules.OwnTarget(state, self, own),
+            own => TimelineRules.SkipsAfter(state, own), leader, isForeign ?? !withoutArchive, cancellation);
+        if (selected is { } target) LogFixedTimeline(target.Value);
         return (selected, withoutArchive);
     }
 

@@ -352,8 +352,8 @@ public sealed partial class ActionExecutor(
         + "archive_command (process {Pid}) finishes in the background")]
     private partial void LogArchiverLeft(int pid);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "The WAL archive may contain a timeline that does not belong to this "
-        + "cluster, for example from a test restore. Starting PostgreSQL with recovery restricted to timeline {Timeline}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Starting PostgreSQL with recovery restricted to timeline {Timeline}. "
+        + "The WAL archive or pg_wal may contain a timeline that this member must not follow, for example from a test restore or a lost primary")]
     private partial void LogFixedTimeline(uint timeline);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "{Message}")]

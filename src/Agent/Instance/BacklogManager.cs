@@ -11,7 +11,7 @@ namespace Patroni.Raft.Agent.Instance;
 
 /// <summary>Carries out the core's <see cref="ArchiveOrder"/> beside the HA loop, and archives one file at a time.</summary>
 /// <param name="instance">The instance.</param>
-/// <param name="isReplacing">Whether an action is replacing the data directory.</param>
+/// <param name="isReplacing">Whether an action or an operator may be replacing the data directory.</param>
 /// <param name="changed">Called when <see cref="Latest"/> has changed.</param>
 /// <param name="ending">Cancelled when the agent exits. A running command continues.</param>
 public sealed partial class BacklogManager(LocalInstance instance, Func<bool> isReplacing, Action changed, CancellationToken ending)

@@ -65,7 +65,8 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
     /// <summary>A look begins.</summary>
     internal void BeginLook()
     {
-        if (Interlocked.Exchange(ref isForgotten, false)) Forget();
+        // Data without an incarnation gets one as soon as the agent may write again.
+        if (Interlocked.Exchange(ref isForgotten, false) || (Data is PresentData { Incarnation.Value: 0 } && !instance.IsLeftToOperator())) Forget();
     }
 
     /// <summary>Looks while nothing runs in it.</summary>
@@ -82,7 +83,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         {
             await InspectOwnAsync(actionNumber, cancellation);
             areVolumesRecorded = false;
-            if (Data is PresentData or UnfinishedData && !IsActionRunning()) await RemoveStaleLocksAsync(cancellation);
+            if (Data is PresentData or UnfinishedData && !IsActionRunning() && !instance.IsLeftToOperator()) await RemoveStaleLocksAsync(cancellation);
         }
     }
 
@@ -174,6 +175,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         string group = instance.Group;
         bool isOfAnother = group.Length > 0 && group != markedGroup;
         if (Data is not PresentData || !(wantedMark == ManagedMark.Write ? !IsManaged || isOfAnother : wantedMark == ManagedMark.Remove && IsManaged)) return;
+        if (instance.IsLeftToOperator()) return;
         string directory = instance.Settings.DataDir;
         try
         {
@@ -289,7 +291,7 @@ internal sealed partial class DirectoryObserver(LocalInstance instance, NodeName
         TimelineId timeline = control.MinRecoveryEndTimeline > control.CheckpointTimeline ? control.MinRecoveryEndTimeline : control.CheckpointTimeline;
         // An operator may have emptied the directory while pg_controldata ran. Restore tools refuse a directory that has a file.
         if (!File.Exists(Path.Combine(directory, "global", "pg_control"))) throw new IOException("its files were removed during the inspection");
-        Incarnation incarnation = DataIncarnation.ReadOrDraw(directory, self);
+        Incarnation incarnation = instance.IsLeftToOperator() ? DataIncarnation.Read(directory, self) : DataIncarnation.ReadOrDraw(directory, self);
         TimelineId newest = DataDirectory.NewestWal(directory);
         Lsn position = Lsn.Max(control.CheckpointLocation, control.MinRecoveryEnd);
         WalFiles wal = new(directory, control);

@@ -36,6 +36,9 @@ public sealed class LocalInstance : IAsyncDisposable
     /// <summary>Launches, promotes, stops and kills.</summary>
     public InstanceController Controller { get; }
 
+    /// <summary>Whether the agent must not write to the data directory, because an operator may be restoring it.</summary>
+    public Func<bool> IsLeftToOperator { get; init; } = static () => false;
+
     /// <summary>Watches recovery without SQL.</summary>
     public RecoveryMonitor Recovery { get; } = new();
 

@@ -42,6 +42,9 @@ public sealed partial class OwnerKeeper : IDisposable
     /// <summary>Takes the directory for this agent alone, and says which other one on this machine has it; null when it is ours.</summary>
     public Func<string?> Alone { get; init; } = static () => null;
 
+    /// <summary>Whether no heartbeat may be written now.</summary>
+    public Func<bool> IsReadOnly { get; init; } = static () => false;
+
     /// <summary>What the last look found; waits for nothing.</summary>
     public DirectoryOwnership Current => current;
 
@@ -94,6 +97,7 @@ public sealed partial class OwnerKeeper : IDisposable
 
     private void Show()
     {
+        if (IsReadOnly()) return;
         try
         {
             OwnerFile.Write(dataDir(),

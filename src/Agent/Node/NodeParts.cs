@@ -36,16 +36,17 @@ internal sealed class NodeParts : IAsyncDisposable
         PostgresSettings settings = ConfigurationKeeper.LastKnown(files.Current);
         Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger(GuardKeeper.LoggerName));
         Watchdog = new(() => files.Current.Watchdog, loggers.CreateLogger<WatchdogKeeper>());
-        Instance = new(settings, Guard, loggers) { Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host) };
+        Instance = new(settings, Guard, loggers) { Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host), IsLeftToOperator = IsStoppedInPause };
         Alone = new(Guard.Files);
-        Owner = new(() => Instance.Settings.DataDir, voter.Self, LookAgain, loggers.CreateLogger<OwnerKeeper>()) { Alone = Alone.Take };
+        Owner = new(() => Instance.Settings.DataDir, voter.Self, LookAgain, loggers.CreateLogger<OwnerKeeper>())
+        { Alone = Alone.Take, IsReadOnly = IsStoppedInPause };
         Looks = new(voter, new(Instance, voter.Self, Owner));
         // It may have fenced.
         Guard.Changed += LookAgain;
         Actions = new(voter.Mailbox, Looks.Observer, Ending);
         Looks.Observer.IsConverting = () => Actions.Running?.Kind == ActionKind.Upgrade;
         Looks.Observer.IsActionRunning = () => Actions.Running is not null;
-        Backlog = new(Instance, () => Actions.Running is { ReplacesData: true }, wake, Ending);
+        Backlog = new(Instance, () => Actions.Running is { ReplacesData: true } || IsStoppedInPause(), wake, Ending);
         Restores = new(Instance, Looks.Trigger, Ending);
         Stops = new(Instance, wake, Ending);
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
@@ -159,7 +160,12 @@ internal sealed class NodeParts : IAsyncDisposable
     private IReadOnlyList<string> ProbedDirectories()
     {
         if (Actions.Running is { ReplacesData: true } || Looks.Latest?.Data is not PresentData) return [];
+        // Only further probes can end a disk problem.
+        if (IsStoppedInPause() && voter.Cluster.Current.State.Members.GetValueOrDefault(voter.Self) is not { Report.DiskTrouble.Length: > 0 }) return [];
         string data = Instance.Settings.DataDir;
         return [Path.Combine(data, "pg_wal"), Path.Combine(data, "pg_snapshots")];
     }
+
+    /// <summary>An operator may be restoring the data directory, and restore tools refuse or delete files that they do not know.</summary>
+    private bool IsStoppedInPause() => voter.Cluster.Current.State.Settings.Pause && Instance.Controller.Current is null && Actions.Running is null;
 }

@@ -19,7 +19,16 @@ public sealed record SituationInfo(
     string Kind = "",
     [Doc(IsAlwaysSent = true)] string? Headline = null,
     [Doc(IsAlwaysSent = true)] IReadOnlyList<string>? Reasons = null,
-    ExpectedFailoverInfo? Failover = null);
+    ExpectedFailoverInfo? Failover = null,
+    [Doc("The commands that end a wait for the operator, with the smallest loss first.")] IReadOnlyList<NextStepInfo>? NextSteps = null);
+
+/// <summary>A command that leads to a primary.</summary>
+public sealed record NextStepInfo(
+    [Doc("`Failover`, `FailoverWithDataLoss`, `Resume` or `Unfence`.")] string Kind,
+    [Doc("The member that the command names.")] string? Member,
+    string Purpose,
+    [Doc("The data that the command gives up. Empty if it gives up none.")] string Loss,
+    string Command);
 
 /// <summary>The failover that follows unless the leader renews its lease.</summary>
 public sealed record ExpectedFailoverInfo([property: JsonIgnore(Condition = Never)] string? Candidate = null, long InMs = 0);

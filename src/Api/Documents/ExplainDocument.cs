@@ -24,7 +24,9 @@ internal sealed class ExplainDocument(INode node)
         Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs);
         return new(
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
-                now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null),
+                now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null,
+                now.NextSteps?.Select(static step => new NextStepInfo(step.Kind.ToString(), step.Member?.Value, step.Purpose, step.Loss, step.Command))
+                    .ToList()),
             Takeover: [.. state.Members.Values.Where(member => member.Name != state.Leader)
                 .Select(member => InfoOf(state, member, isLeaderLost: now.Failover is not null))],
             Changes: [.. Stories(state.Events).Take((int)Math.Min(limit, int.MaxValue))

@@ -95,6 +95,7 @@ internal static class ConfigEndpoints
         int status = outcome.Code switch
         {
             OutcomeCode.InvalidConfiguration or OutcomeCode.Invalid => 400,
+            OutcomeCode.RequestConflict => 409,
             OutcomeCode.StaleVersion => 412,
             _ => 503,
         };

@@ -111,7 +111,7 @@ internal static class HandoverPlanner
     private static string? Limitation(ClusterState state, Member member, bool switchover, bool acceptsDataLoss)
     {
         // The winner of an election may be waiting for the WAL archive.
-        if (member.Name == state.Leader) return acceptsDataLoss && state.Leadership is Elected ? null : "already the leader";
+        if (member.Name == state.Leader && state.Restored is null) return acceptsDataLoss && state.Leadership is Elected ? null : "already the leader";
         if (switchover) return Takeover.Judge(state, member, TakeoverPurpose.Switchover).Obstacle(ObstacleKind.Lag)?.Reason;
         // What the election will ask, with this request on the table.
         ClusterState asked = state with { Handover = new(HandoverKind.Failover, null, member.Name, null, null, 0) { AcceptsDataLoss = acceptsDataLoss } };

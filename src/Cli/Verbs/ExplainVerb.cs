@@ -75,12 +75,19 @@ internal static class ExplainVerb
         // A node measures the age of the lease, because the clock of this machine may be wrong.
         var told = await cluster.Api.TryReadAsync<ExplainResponse>(survey.Best, "/explain?limit=0", cancellation);
         Situation seen = Situations.Of(state, events, survey.Health, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds(), told?.LeaseAgeMs);
-        // Only a node has the whole state, which the verdicts on the replicas need.
-        return seen.Kind == SituationKind.Led && told?.Now is { Kind: nameof(SituationKind.Led) } now
-            ? new(seen.Kind, now.Headline ?? seen.Headline, [.. now.Reasons ?? []])
-            { Failover = now.Failover is { } next ? new(next.Candidate is { } name ? new(name) : null, next.InMs) : null }
-            : seen;
+        // Only a node has the whole state, which the verdicts and the next steps need. Only this command has asked every voter.
+        if (seen.Kind == SituationKind.NoQuorum || told?.Now is not { } now || !Enum.TryParse(now.Kind, out SituationKind kind)
+            || kind == SituationKind.NoQuorum) return seen;
+        return new(kind, now.Headline ?? seen.Headline, [.. now.Reasons ?? []])
+        {
+            Failover = now.Failover is { } next ? new(next.Candidate is { } name ? new(name) : null, next.InMs) : null,
+            NextSteps = now.NextSteps?.Select(StepOf).OfType<NextStep>().ToImmutableArray(),
+        };
     }
+
+    /// <summary>Null for a kind of step that only a later version knows.</summary>
+    private static NextStep? StepOf(NextStepInfo step) =>
+        Enum.TryParse(step.Kind, out NextStepKind kind) ? new(kind, step.Member is { } name ? new(name) : null, step.Purpose, step.Loss) : null;
 
     private static Option<string> Format()
     {

@@ -49,7 +49,8 @@ internal static class SwitchoverVerbs
         var loss = new Option<bool>("--accept-data-loss")
         {
             Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
-            + "was reverted to older data, was promoted manually, or waits for the WAL archive"
+            + "is on an earlier timeline, was reverted or restored, was promoted manually, or waits for the WAL archive. "
+            + "Without a leader, also a node with nofailover"
         };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };
@@ -92,12 +93,23 @@ internal static class SwitchoverVerbs
         if (!wish.IsSwitchover)
         {
             await TellPromiseAsync(cluster, wish, view, terminal, cancellation);
+            await TellLossAsync(cluster, wish, terminal, cancellation);
         }
 
         await TellArchiveAsync(cluster, view, terminal, cancellation);
         await TellLostFeedsAsync(cluster, wish, view, terminal, cancellation);
         Confirm(wish, view, at, terminal);
         return await SendAsync(cluster, wish, view, at, terminal, cancellation);
+    }
+
+    /// <summary>Says what is lost if the failover ends a wait for the operator.</summary>
+    private static async Task TellLossAsync(ClusterClient cluster, Wish wish, Terminal terminal, CancellationToken cancellation)
+    {
+        SituationInfo? now = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).As<ExplainResponse>()?.Now;
+        if (now?.NextSteps?.FirstOrDefault(step => step.Member == wish.Candidate) is { Loss.Length: > 0 } chosen)
+        {
+            terminal.Output.WriteLine($"This failover will {chosen.Purpose}: {chosen.Loss}.");
+        }
     }
 
     /// <summary>Says what a failover ends when the candidate promised a primary without quorum not to stand, and what may be lost by it.</summary>
@@ -148,7 +160,8 @@ internal static class SwitchoverVerbs
         var candidates =
             view.Members.Where(
                 m => (m.Name != current || (wish.AcceptsDataLoss && wish.Candidate == current))
-                    && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
+                    && (!ClusterView.NoFailover(m) || (wish.AcceptsDataLoss && current is null && !ClusterView.IsNonVoter(m)))
+                    && (wish.Site is null || m.Site == wish.Site))
             .Select(ClusterView.Name).Order(StringComparer.Ordinal).ToList();
         if (candidates.Count == 0)
         {

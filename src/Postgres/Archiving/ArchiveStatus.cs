@@ -41,6 +41,9 @@ public sealed class ArchiveStatus(string dataDir)
         if (names.Count > 0) DurableFile.FsyncDirectory(directory);
     }
 
+    /// <summary>Marks a segment that is not complete, so that a promotion does not archive it as <c>.partial</c>.</summary>
+    public void Skip(string name) => DurableFile.Write(Path.Combine(directory, name + ".done"), "", DataFileMode.Of(dataDir));
+
     /// <summary>History files come first, because a promotion elsewhere needs them to choose its timeline.</summary>
     internal static IReadOnlyList<string> InOrder(IEnumerable<string> names) =>
         [.. names.Distinct().OrderByDescending(static name => name.EndsWith(".history", StringComparison.Ordinal)).ThenBy(static name => name, StringComparer.Ordinal)];

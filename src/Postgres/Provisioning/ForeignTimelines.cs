@@ -2,6 +2,7 @@ using System.Globalization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -37,15 +38,18 @@ public sealed class ForeignTimelines(PostgresSettings settings)
     /// files above the recorded timeline are removed from <c>pg_wal</c>, provided that no WAL of those timelines is there.
     /// </summary>
     /// <param name="recorded">The timeline that the cluster recorded.</param>
+    /// <param name="ownTarget">The timeline that overrides the recorded one for data at the given position, or null.</param>
     /// <param name="skipsNumber">Whether the cluster's history skips a timeline number after the given timeline.</param>
     /// <param name="leader">The primary, which has the history file of the recorded timeline before the archive does; null when there is none.</param>
     /// <param name="mayBeArchived">Whether the standby may find the next timeline in the archive.</param>
     /// <param name="cancellation">Cancels.</param>
-    public async Task<TimelineId?> PrepareAsync(
-        TimelineId recorded, Func<TimelineId, bool> skipsNumber, PostgresAddress? leader, bool mayBeArchived, CancellationToken cancellation)
+    public async Task<TimelineId?> PrepareAsync(TimelineId recorded, Func<WalPosition, TimelineId?> ownTarget,
+        Func<TimelineId, bool> skipsNumber, PostgresAddress? leader, bool mayBeArchived, CancellationToken cancellation)
     {
         if ((await DataDirectory.ReadControlDataAsync(settings, cancellation)).Control is not { } control) return null;
-        TimelineId own = new LocalTimelines(settings.DataDir, control).Current, newest = DataDirectory.NewestWal(settings.DataDir);
+        var local = new LocalTimelines(settings.DataDir, control);
+        TimelineId own = local.Current, newest = DataDirectory.NewestWal(settings.DataDir);
+        if (ownTarget(new(own, local.KnownEnd(own))) is { } target) return target;
         // A promotion that ended before it wrote its history file leaves a segment that PostgreSQL ignores.
         if (own > recorded || Divergence.TimelinesInWal(settings.DataDir).Any(number => number > recorded.Value && File.Exists(FileOf(new(number)))))
             return null;
@@ -55,15 +59,30 @@ public sealed class ForeignTimelines(PostgresSettings settings)
             isForeign |= File.Exists(FileOf(stray));
             DurableFile.Delete(FileOf(stray));
         }
-        if (RestoreCommand.Of(settings) is null) return null;
-        isForeign = isForeign || skipsNumber(own) || mayBeArchived;
-        if (!isForeign) return null;
+        if (!skipsNumber(own) && (RestoreCommand.Of(settings) is null || !(isForeign || mayBeArchived))) return null;
+        // PostgreSQL does not start with a target whose history it cannot find, and an election needs this member.
+        if (leader is null && own < recorded && !HasHistory(recorded) && await IsArchivedAsync(recorded, Limit, cancellation) == false) return own;
         if (recorded.Value > 1 && !File.Exists(FileOf(recorded)) && leader is { } address
             && (await LeaderInspection.ReadAsync(address, settings, Limit, cancellation)).Leader?.History is { } history && history.Timeline == recorded)
         {
-            Store(recorded, string.Join('\n', history.Ancestors.Select(static left => $"{left.Timeline}\t{left.SwitchPoint}\t{left.Reason}\n")));
+            Store(recorded, TextOf(history.Ancestors));
         }
         return recorded;
+    }
+
+    /// <summary>
+    /// Makes the next promotion skip timeline numbers. PostgreSQL takes the first number above its own for which it finds no history file
+    /// (findNewestTimeLine in timeline.c).
+    /// </summary>
+    public void Reserve(SkippedTimelines skipped)
+    {
+        IEnumerable<TimelineSwitch> inherited = TimelineHistory.Parse(skipped.Own, DurableFile.ReadOrNull(FileOf(skipped.Own)) ?? "")?.Ancestors ?? [];
+        for (TimelineId number = skipped.Own.Next; number <= skipped.Last; number = number.Next)
+        {
+            if (HasHistory(number)) continue;
+            Store(number, TextOf(inherited.Concat(skipped.Forks.Where(fork => fork.Timeline < number)
+                .Select(static fork => new TimelineSwitch(fork.Timeline, fork.SwitchLsn, RecoveryPlan.PromotionReason)))));
+        }
     }
 
     /// <summary>A standby asks its primary for the history of every number up to the primary's timeline, and does not stream if one is missing.</summary>
@@ -81,6 +100,9 @@ public sealed class ForeignTimelines(PostgresSettings settings)
     private async Task<string?> FetchAsync(TimelineId timeline, CancellationToken cancellation) => RestoreCommand.Of(settings) is { } command
         ? (await RestoreCommand.ReadHistoryAsync(command, TimelineHistory.FileName(timeline), settings.DataDir, FetchLimit, cancellation)).Text
         : null;
+
+    private static string TextOf(IEnumerable<TimelineSwitch> ancestors) =>
+        string.Join('\n', ancestors.Select(static left => $"{left.Timeline}\t{left.SwitchPoint}\t{left.Reason}\n"));
 
     private void Store(TimelineId timeline, string text) => DurableFile.Write(FileOf(timeline), text, DataFileMode.Of(settings.DataDir));
 

@@ -40,6 +40,15 @@ public static partial class ClusterStateMachine
         return hasCaughtUp ? new(flushed, report.Incarnation) : mark;
     }
 
+    /// <summary>An agent that has just started cannot judge its data yet, so only a report of complete or of removed data ends the state.</summary>
+    private static bool IsRestoredAfter(ClusterState state, Member? before, MemberReport report)
+    {
+        if (state.FeatureLevel < FeatureLevels.WayOutLevel || before is null || state.LatestPromotion?.Node != before.Name) return false;
+        if (report.IsReverted && report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.Restored))
+            return before.IsRestored || state.Leadership is not Elected;
+        return before.IsRestored && report is not ({ Flushed: not null, IsReverted: false } or { State: PostgresState.CreatingReplica });
+    }
+
     private static void ChangeMember(ApplyContext context, NodeName node, Func<Member, Member> change)
     {
         if (context.State.FeatureLevel < FeatureLevels.DataSafetyLevel || !context.State.Members.TryGetValue(node, out Member? member)) return;
@@ -56,6 +65,7 @@ public static partial class ClusterStateMachine
         {
             HighWater = new(end, winner.Incarnation),
             PromotedByHand = null,
+            IsRestored = false,
             Report = member.Report with { IsReverted = false },
         });
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(winner.Node, end));
@@ -130,7 +140,7 @@ public static partial class ClusterStateMachine
     {
         PendingPromotions = null,
         Members = context.State.Members.ToImmutableSortedDictionary(
-            static pair => pair.Key, static pair => pair.Value with { HighWater = null, PromotedByHand = null, Reclones = null }),
+            static pair => pair.Key, static pair => pair.Value with { HighWater = null, PromotedByHand = null, Reclones = null, IsRestored = false }),
     };
 
     private static Outcome SetArchive(ApplyContext context, SetArchiveState c)

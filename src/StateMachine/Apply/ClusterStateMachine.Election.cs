@@ -125,8 +125,9 @@ public static partial class ClusterStateMachine
         }
 
         // The former leader's position stays the measure of lag until the winner is promoted; a series of failed winners must not lower it.
-        LeaderLease lease = NewLease(context, winner.Node, winner.Id, Lsn.Max(winner.EndOfWal, vacancy.LastLeaderLsn)) with
-        { Barred = vacancy.Barred, Former = vacancy.Former };
+        Lsn? commonEnd = SupersedingRules.Applies(context.State, winner) ? SupersedingRules.CommonEnd(context.State, winner) : null;
+        LeaderLease lease = NewLease(context, winner.Node, winner.Id, Lsn.Max(commonEnd ?? winner.EndOfWal, vacancy.LastLeaderLsn)) with
+        { Barred = vacancy.Barred, Former = vacancy.Former, SupersedingTimeline = commonEnd is null ? null : winner.Timeline };
         string rule = context.Move(ClusterTrigger.Elect, new Elected(lease));
         context.Record(
             rule, new LeaderElected(vacancy.Id, winner.Node, lease.Epoch, result.Verdicts)
@@ -134,7 +135,8 @@ public static partial class ClusterStateMachine
                 Unanswered = Unanswered(context.State, vacancy),
                 Follows = context.State.IsStandbyCluster,
                 Continuity = winner.Continuity,
-                ForkLsn = Lineages.ForkOf(context.State, winner),
+                ForkLsn = commonEnd ?? Lineages.ForkOf(context.State, winner),
+                AbandonedTimeline = commonEnd is null ? null : context.State.LatestPromotion!.Timeline,
                 WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
             });
         NoteWinner(context, winner);

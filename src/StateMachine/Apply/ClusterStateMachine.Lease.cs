@@ -89,22 +89,31 @@ public static partial class ClusterStateMachine
         // The same timeline under a further epoch keeps its recorded origin, or the lineage would forget where it left its parent.
         Promotion? same = context.State.LatestPromotion is { } latest && latest.Timeline == c.Timeline ? latest : null;
         var promotion = new Promotion(c.Node, c.Epoch, c.Timeline, same?.ParentTimeline ?? c.ParentTimeline, same?.ForkLsn ?? c.ForkLsn, context.Index);
-        // A restore abandons the timelines after its parent. Their promotions stay recorded, but their forks are no longer part of the leader's history.
-        ImmutableArray<Promotion> lineage = same is null && ClusterChecks.RestoresAncestor(context.State, c)
-            ? [.. context.State.Lineage.Select(old => old.Timeline > c.ParentTimeline ? old with { ParentTimeline = default, ForkLsn = default } : old)]
+        bool supersedes = same is null && ClusterChecks.Supersedes(context.State, c);
+        // The promotions of abandoned timelines stay recorded, but their forks are no longer part of the leader's history.
+        ImmutableArray<Promotion> lineage = supersedes || (same is null && ClusterChecks.RestoresAncestor(context.State, c))
+            ? [.. context.State.Lineage.Select(old => IsAbandonedBy(c, old) ? old with { ParentTimeline = default, ForkLsn = default } : old)]
             : context.State.Lineage;
         // From the fork on, lag is measured against the new primary, no longer against what the former one had written.
         Lsn last = same is null && c.ForkLsn.IsValid ? c.ForkLsn : lease.KnownLsn;
-        string rule = context.Move(ClusterTrigger.Promote, new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last }, promotion, false));
+        string rule = context.Move(ClusterTrigger.Promote,
+            new Led(lease with { Barred = lease.Barred.Clear(), KnownLsn = last, SupersedingTimeline = null }, promotion, false));
         context.State = context.State with { Lineage = Bounded(lineage.Add(promotion), Limits.LineageCapacity), PendingPromotions = null };
         // Until the winner has applied this entry, it promotes a crashed PostgreSQL again. The position explains no fork of another member.
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(c.Node, new(c.Timeline, new(ulong.MaxValue))));
         if (same is null) NotePromotion(context, c);
+        if (supersedes) ReplaceHistory(context, c.History[..^1], c.Node, c.History[0].Timeline);
         if (same is null && c.ParentTimeline.IsKnown)
             AddHistory(context, [new(c.ParentTimeline, c.ForkLsn, UsualSwitch, context.UnixMs, c.Node)]);
         context.Record(rule, new LeaderPromoted(promotion));
         return context.Accept();
     }
+
+    /// <summary>A restore reports no history. It abandons the timelines after its parent.</summary>
+    private static bool IsAbandonedBy(ReportPromoted c, Promotion old) =>
+        old.Timeline > c.ParentTimeline
+        || (c.History is [var oldest, ..] && old.ParentTimeline >= oldest.Timeline
+            && !(c.History.Contains(new(old.ParentTimeline, old.ForkLsn)) && c.History.Any(fork => fork.Timeline == old.Timeline)));
 
     private static Outcome Checkpointed(ApplyContext context, ReportCheckpointed c)
     {

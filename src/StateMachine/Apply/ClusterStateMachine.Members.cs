@@ -27,6 +27,7 @@ public static partial class ClusterStateMachine
                 Fence = before?.Fence,
                 HighWater = HighWaterAfter(context.State, before, c.Report),
                 PromotedByHand = Lineages.IsPromotedByHand(context.State, c.Node, c.Report) ? c.Report.Incarnation : before?.PromotedByHand,
+                IsRestored = IsRestoredAfter(context.State, before, c.Report),
                 Reclones = ReclonesAfter(before?.Reclones, c.Report),
             })
         };

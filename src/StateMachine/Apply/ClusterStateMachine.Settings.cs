@@ -40,6 +40,8 @@ public static partial class ClusterStateMachine
         if (json == context.State.Config.Json) return context.Accept();
         ConfigDocument changed = new(json, context.Index);
         DynamicConfiguration next = changed.Settings;
+        if (context.State is { Settings.Pause: true, Restored: { } restored } && !next.Pause)
+            return context.Reject(OutcomeCode.RequestConflict, Why.RestoreUndecided.Of(restored.Name));
         bool followed = context.State.Config.Settings.IsStandbyCluster;
         RetirePermanentSlots(context, next);
         // What was pledged under the former setting counts for nothing under the next, however late it arrives.
@@ -118,6 +120,16 @@ public static partial class ClusterStateMachine
         }
         AddHistory(context, c.Entries);
         return context.Accept();
+    }
+
+    /// <summary>Makes the rows after the oldest timeline equal to the leader's history. Rows that agree keep their time and reason.</summary>
+    private static void ReplaceHistory(ApplyContext context, ImmutableArray<TimelineFork> history, NodeName leader, TimelineId oldest)
+    {
+        context.State = context.State with
+        { History = context.State.History.RemoveAll(entry => entry.Timeline > oldest && !history.Any(fork => fork.Timeline == entry.Timeline)) };
+        IEnumerable<TimelineFork> unknown =
+            history.SkipWhile(fork => context.State.History.Any(entry => entry.Timeline == fork.Timeline && entry.SwitchLsn == fork.SwitchLsn));
+        AddHistory(context, [.. unknown.Select(fork => new HistoryEntry(fork.Timeline, fork.SwitchLsn, "", 0, leader))]);
     }
 
     /// <summary>Rows from the first new one on belong to promotions that never came to be: the holder, whose history this is, does not have them.</summary>

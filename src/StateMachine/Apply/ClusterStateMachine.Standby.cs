@@ -76,14 +76,7 @@ public static partial class ClusterStateMachine
         ImmutableArray<Promotion> lineage = [.. context.State.Lineage.Select(static earlier => earlier with { ParentTimeline = default, ForkLsn = default }),
             promotion];
         context.State = context.State with { Lineage = Bounded(lineage, Limits.LineageCapacity) };
-        // Timelines that are not in the history any more were left behind as a whole.
-        TimelineId oldest = c.History.IsEmpty ? default : c.History[0].Timeline;
-        context.State = context.State with
-        { History = context.State.History.RemoveAll(entry => entry.Timeline > oldest && !c.History.Any(fork => fork.Timeline == entry.Timeline)) };
-        int first = 0;
-        while (first < c.History.Length
-            && context.State.History.Any(entry => entry.Timeline == c.History[first].Timeline && entry.SwitchLsn == c.History[first].SwitchLsn)) first++;
-        AddHistory(context, [.. c.History.Skip(first).Select(fork => new HistoryEntry(fork.Timeline, fork.SwitchLsn, "", 0, c.Node))]);
+        ReplaceHistory(context, c.History, c.Node, c.History.IsEmpty ? default : c.History[0].Timeline);
         context.Record(rule, new StandbyLeaderFollowed(promotion));
         if (!context.State.Config.Settings.IsStandbyCluster) LeaveRemote(context);
         return context.Accept();

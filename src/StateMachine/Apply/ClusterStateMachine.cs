@@ -59,7 +59,7 @@ public static partial class ClusterStateMachine
         CommandTag.RenewLeader => Renew(context, (RenewLeader)c),
         CommandTag.ReleaseLeader => Release(context, (ReleaseLeader)c),
         CommandTag.ExpireLeader => Expire(context, (ExpireLeader)c),
-        CommandTag.ReportPromoted => Promoted(context, (ReportPromoted)c),
+        CommandTag.ReportPromoted or CommandTag.ReportPromotedWithHistory => Promoted(context, (ReportPromoted)c),
         CommandTag.ReportCheckpointed => Checkpointed(context, (ReportCheckpointed)c),
         CommandTag.TouchMember or CommandTag.TouchMemberWithWal => Touch(context, (TouchMember)c),
         CommandTag.ExpireMember => ExpireMember(context, (ExpireMember)c),

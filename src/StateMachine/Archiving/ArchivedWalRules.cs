@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
@@ -35,7 +36,13 @@ public static class ArchivedWalRules
         if (view.Data is not PresentData data || view.MissingWal is not null || segmentBytes == 0 || EndOf(view) is not { } end) return ArchiveNeed.Needed;
         if (LeavesRemote(state))
             return TokenOf(state) is { } token && token.Timeline == end.Timeline && end.Lsn > token.ShutdownLsn ? ArchiveNeed.None : ArchiveNeed.Needed;
-        if (state.LatestPromotion is not { } latest || end.Timeline < latest.Timeline) return ArchiveNeed.Needed;
+        if (state.LatestPromotion is not { } latest) return ArchiveNeed.Needed;
+        if (end.Timeline < latest.Timeline)
+        {
+            return IsOnEarlierTimeline(view) && view.Observed.Postgres.SegmentProbe is { IsFound: false } absent && IsCurrent(view, absent)
+                ? ArchiveNeed.None
+                : ArchiveNeed.Needed;
+        }
         if (SincePromotion(state).Any(past => past is VacancyOpened { ShutdownLsn: { IsValid: true } shutdown } && end.Lsn > shutdown)) return ArchiveNeed.None;
         long segment = SegmentRange.SegmentOf(end.Lsn, segmentBytes);
         if (ArchiveState.Of(state) is { } archive && new WalSet(archive.Settled).Contains(SegmentRange.Of(end.Timeline, segment))) return ArchiveNeed.Needed;
@@ -56,10 +63,20 @@ public static class ArchivedWalRules
     public static bool LeavesRemote(ClusterState state) => state.Leadership is Vacant or Elected && !state.Settings.IsStandbyCluster
         && (state.IsStandbyCluster || SincePromotion(state).Any(static past => past is FollowingEnded));
 
-    /// <summary>The first segment that the member lacks in whole or in part, or null.</summary>
-    internal static SegmentRange? NextSegment(NodeView view) => EndOf(view) is { } end && view.Observed.Postgres.SegmentBytes is > 0 and var bytes
-        ? SegmentRange.Of(end.Timeline, SegmentRange.SegmentOf(end.Lsn, bytes))
-        : null;
+    /// <summary>Whether the member has not reached the last recorded timeline, and could be elected automatically all the same.</summary>
+    internal static bool IsOnEarlierTimeline(NodeView view) =>
+        EndOf(view)?.Timeline < view.State.LatestPromotion?.Timeline && SupersedingRules.IsAutomatic(view.State);
+
+    /// <summary>The first segment of the cluster's history that the member lacks in whole or in part, or null.</summary>
+    internal static SegmentRange? NextSegment(NodeView view)
+    {
+        if (EndOf(view) is not { } end || view.Observed.Postgres.SegmentBytes is not (> 0 and var bytes)) return null;
+        long segment = SegmentRange.SegmentOf(view.State.SwitchPointOf(end.Timeline) is { } left && left < end.Lsn ? left : end.Lsn, bytes);
+        // The segment with a switch point is archived under the new timeline.
+        Promotion? later = view.State.Lineage.LastOrDefault(promotion =>
+            promotion.Timeline > end.Timeline && promotion.ForkLsn.IsValid && SegmentRange.SegmentOf(promotion.ForkLsn, bytes) <= segment);
+        return SegmentRange.Of(later?.Timeline ?? end.Timeline, segment);
+    }
 
     /// <summary>Whether a probe asks for that segment, and began after the primary was lost.</summary>
     internal static bool IsCurrent(NodeView view, ArchiveProbe probe) =>

@@ -122,11 +122,11 @@ public static class BacklogRules
         if (archive is null && !own.Archived.Ranges.Any(files => files.Timeline == primary.Timeline)) return null;
         archive ??= new(own.SystemIdentifier, view.Observed.Postgres.SegmentBytes, primary.Timeline,
             [new(new(primary.Timeline, 0, SegmentRange.OpenEnd), view.Self, false)], [], 0);
-        return AsPrimary(view, AfterPromotion(archive, primary, view.Self).Settle(own.Archived));
+        return AsPrimary(view, AfterPromotion(archive, primary, view.Self, view.State.Lineage).Settle(own.Archived));
     }
 
     /// <summary>Ends each timeline before the segment in which it was left. The next timeline has a copy of that segment.</summary>
-    private static ArchiveState AfterPromotion(ArchiveState archive, PrimaryServer primary, NodeName self)
+    private static ArchiveState AfterPromotion(ArchiveState archive, PrimaryServer primary, NodeName self, IEnumerable<Promotion> recorded)
     {
         if (primary.Timeline <= archive.Timeline || primary.History.IsEmpty) return archive;
         // The history is limited to the newest timelines.
@@ -135,6 +135,13 @@ public static class BacklogRules
         long first = SegmentRange.OpenEnd;
         foreach (TimelineFork fork in primary.History) Add(fork.Timeline, SegmentRange.SegmentOf(fork.SwitchLsn, archive.SegmentBytes));
         Add(primary.Timeline, SegmentRange.OpenEnd);
+        // A recovery to the latest timeline stops at the first missing history file, so it needs those of abandoned timelines too.
+        foreach (TimelineId abandoned in recorded.Select(static promotion => promotion.Timeline).Distinct())
+        {
+            if (abandoned >= primary.Timeline || abandoned < primary.History[0].Timeline || primary.History.Any(fork => fork.Timeline == abandoned)) continue;
+            SegmentRange history = SegmentRange.Of(abandoned, 0);
+            if (abandoned > archive.Timeline || archive.Where(static _ => true).Contains(history)) entries.Add(new(history, self, false));
+        }
         return archive.With(entries) with { Timeline = primary.Timeline };
 
         void Add(TimelineId timeline, long end)

@@ -97,7 +97,8 @@ public static class RestoreCommandRules
         if (view.State.Leadership is not Led led)
         {
             bool isAsked = seen.SegmentProbe is { } asked && (asked.EndedMs is null || ArchivedWalRules.IsCurrent(view, asked));
-            return isAsked || view.Server.Recovery.RestoreBusyMs < SlowMs || ArchivedWalRules.Need(view) == ArchiveNeed.None
+            bool waits = view.Server.Recovery.RestoreBusyMs >= SlowMs || ArchivedWalRules.IsOnEarlierTimeline(view);
+            return isAsked || !waits || ArchivedWalRules.Need(view) == ArchiveNeed.None
                 || ArchivedWalRules.LeavesRemote(view.State) ? null : ArchivedWalRules.NextSegment(view);
         }
         if (view.Server is not StandbyServer { IsStreaming: true, Recovery.WithoutArchiveSinceMs: null }) return null;

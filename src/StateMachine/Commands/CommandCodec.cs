@@ -167,6 +167,7 @@ public static class CommandCodec
         CommandTag.FinishUpgrade => FinishUpgrade.Read(ref r),
         CommandTag.IssueJoinToken => IssueJoinToken.Read(ref r),
         CommandTag.UseJoinToken => UseJoinToken.Read(ref r),
+        CommandTag.ReportPromotedWithHistory => ReportPromoted.ReadWithHistory(ref r),
         CommandTag.SetArchiveState => SetArchiveState.Read(ref r),
     };
 #pragma warning restore CS8524

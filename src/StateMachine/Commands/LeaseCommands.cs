@@ -84,12 +84,23 @@ public sealed record ExpireLeader(Epoch Epoch, long LastRenewalIndex, bool Force
 /// <param name="ForkLsn">Where it branched off.</param>
 public sealed record ReportPromoted(Epoch Epoch, NodeName Node, TimelineId Timeline, TimelineId ParentTimeline, Lsn ForkLsn) : Command
 {
-    internal override CommandTag Tag => CommandTag.ReportPromoted;
+    /// <summary>The history of the timeline, if the lease has a <see cref="LeaderLease.SupersedingTimeline"/>; otherwise empty.</summary>
+    public ImmutableArray<TimelineFork> History { get; init; } = [];
 
-    internal override void Write(WireWriter w) =>
+    internal override CommandTag Tag => History.IsEmpty ? CommandTag.ReportPromoted : CommandTag.ReportPromotedWithHistory;
+
+    internal override void Write(WireWriter w)
+    {
         w.Epoch(Epoch).Node(Node).UInt32(Timeline.Value).UInt32(ParentTimeline.Value).UInt64(ForkLsn.Value);
+        if (!History.IsEmpty) w.Forks(History);
+    }
 
     internal static ReportPromoted Read(ref WireReader r) => new(r.Epoch(), r.Node(), new(r.UInt32()), new(r.UInt32()), new(r.UInt64()));
+
+    internal static ReportPromoted ReadWithHistory(ref WireReader r) => Read(ref r) with
+    {
+        History = r.Forks() is { IsEmpty: false } history ? history : throw new UndecodableException("A promotion lacks the history that its kind announces."),
+    };
 }
 
 /// <summary>The holder's PostgreSQL, the cluster's own primary, has stopped cleanly: the cluster follows a primary outside of it from now on.</summary>

@@ -72,11 +72,6 @@ public static partial class DynamicConfigurationRules
         notices.AddRange(SettingNotices.WithoutEffect(DynamicConfigurationSchema.Root, read.Document));
         notices.AddRange(PostgresqlSchema.RoleNotices(read.Postgresql.Document));
         notices.AddRange(PostgresqlSchema.RecoveryNotices(read.Postgresql.Document));
-        if (SettingReader.Boolean(read.Document["check_timeline"]) == false)
-        {
-            notices.Add("check_timeline has no effect: a candidate with an older timeline is never elected");
-        }
-
         if (read.SynchronousFastFailover && read.SynchronousMode == SynchronousMode.Off)
         {
             notices.Add("synchronous_fast_failover has no effect while synchronous_mode is off: a failover waits for the lease");

@@ -57,7 +57,7 @@ public static class DynamicConfigurationSchema
                 "off", Dynamic),
             Ranged("synchronous_node_count", SettingType.Integer, "Number of synchronous standbys.", 1, 1000, "1", Dynamic),
             Of("failsafe_mode", SettingType.Boolean, "Keep the primary running without a Raft quorum while all members confirm its leadership.", "off", Dynamic),
-            Of("check_timeline", SettingType.Boolean, "Accepted for compatibility. A candidate must always be on the latest timeline.", "off", Dynamic),
+            Of("check_timeline", SettingType.Boolean, "Never elect a member automatically that has not reached the latest timeline.", "off", Dynamic),
             Of("pause", SettingType.Boolean, "Cluster pause: disables automatic failover.", "off", Dynamic),
             Section("standby_cluster", "Follow a primary outside this cluster.",
             [

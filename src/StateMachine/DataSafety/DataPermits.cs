@@ -102,8 +102,9 @@ public static class DataPermits
         if (state.LatestPromotion is not { } latest) return false;
         // WAL of the leader's timeline may have arrived before recovery found that it cannot switch to it.
         TimelineId timeline = view.Server is StandbyServer standby ? standby.Timeline : data.Timeline;
-        return timeline < latest.Timeline
-            && (WalOrigin.WhereLeft(state, timeline) is not null || RestoreRules.IsAbandoned(state, timeline) || timeline < state.Lineage[0].Timeline);
+        // A primary on a timeline that the cluster never recorded was promoted by hand.
+        bool isAbandoned = RestoreRules.IsAbandoned(state, timeline) && (data.IsStandby || state.Lineage.Any(promotion => promotion.Timeline == timeline));
+        return timeline < latest.Timeline && (state.SwitchPointOf(timeline) is not null || isAbandoned || timeline < state.Lineage[0].Timeline);
     }
 
     /// <summary>The permit for a case in which <see cref="Judge"/> cannot refuse: an operator's request, or the agent's own leftovers.</summary>

@@ -89,7 +89,9 @@ public static class RestoreRules
 
     /// <summary>Whether a recorded promotion skipped a timeline, so that none of that timeline's own WAL is part of the leader's history.</summary>
     internal static bool IsAbandoned(ClusterState state, TimelineId timeline) =>
-        state.Lineage.Any(promotion => promotion.ParentTimeline.IsKnown && promotion.ParentTimeline < timeline && timeline < promotion.Timeline);
+        state.Lineage.Any(promotion => promotion.ParentTimeline.IsKnown && promotion.ParentTimeline < timeline && timeline < promotion.Timeline)
+        || (timeline < state.LatestPromotion?.Timeline && state.History is [var oldest, ..] && oldest.Timeline < timeline
+            && state.SwitchPointOf(timeline) is null && state.Lineage.Any(promotion => promotion.Timeline == timeline));
 
     private static long Mebibytes(long bytes) => bytes / (1024 * 1024);
 }

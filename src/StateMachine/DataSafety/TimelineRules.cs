@@ -1,3 +1,5 @@
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -14,6 +16,36 @@ public static class TimelineRules
         state is { IsStandbyCluster: false, Following: null, LatestPromotion: { } latest } && latest.Epoch.Generation == state.Generation
             ? latest.Timeline
             : null;
+
+    /// <summary>The timeline numbers that the winner of an election must skip; null if it has the last recorded timeline or a later one.</summary>
+    internal static SkippedTimelines? Skipped(NodeObservation world, WalPosition end) =>
+        world.State is { Lease.SupersedingTimeline: not null, LatestPromotion.Timeline: var last } state && end.Timeline < last
+            ? new(end.Timeline, last,
+            [
+                new(end.Timeline, state.SwitchPointOf(end.Timeline) ?? end.Lsn),
+                .. state.History.Where(entry => entry.Timeline > end.Timeline).Select(static entry => new TimelineFork(entry.Timeline, entry.SwitchLsn)),
+            ])
+            {
+                LastSegment = world.Postgres.SegmentBytes is > 0 and var bytes
+                    ? SegmentRange.Of(end.Timeline, SegmentRange.SegmentOf(end.Lsn, bytes)).Name(bytes)
+                    : null,
+            }
+            : null;
+
+    /// <summary>
+    /// The timeline that a standby must target instead of the recorded one, or null. A winner that abandons the recorded timeline stays on its own. So does a
+    /// diverged member during an election, because PostgreSQL would refuse to start.
+    /// </summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="self">This node.</param>
+    /// <param name="known">The position in its control file, which can be older than its WAL.</param>
+    public static TimelineId? OwnTarget(ClusterState state, NodeName self, WalPosition known)
+    {
+        if (state is not { FeatureLevel: >= FeatureLevels.WayOutLevel, IsStandbyCluster: false } || !(known.Timeline < state.LatestPromotion?.Timeline))
+            return null;
+        if (state.Lease is not { } lease) return known.Lsn <= state.SwitchPointOf(known.Timeline) ? null : known.Timeline;
+        return lease.Holder != self || lease.SupersedingTimeline is not { } elected ? null : elected > known.Timeline ? elected : known.Timeline;
+    }
 
     /// <summary>Whether the cluster skipped a timeline number between this timeline and the recorded one, because the number was taken.</summary>
     public static bool SkipsAfter(ClusterState state, TimelineId timeline) => state.Lineage.Any(promotion =>

@@ -35,7 +35,7 @@ public static class WalOrigin
         if (data is { IsStandby: false, ShutDownCleanly: false, IsBackup: false } && !EndsInLineage(state, data))
             return "this member is a former primary that crashed, and may have WAL that the leader lacks";
         if (data.Timeline == latest.Timeline) return null;
-        if (WhereLeft(state, data.Timeline) is not { } fork) return $"the cluster's timeline history has no switch point for this member's timeline {data.Timeline}";
+        if (state.SwitchPointOf(data.Timeline) is not { } fork) return $"the cluster's timeline history has no switch point for this member's timeline {data.Timeline}";
         bool inside = data.IsStandby ? data.ControlLsn <= fork : data.ControlLsn < fork;
         return inside ? null : $"this member has diverged: the cluster left timeline {data.Timeline} at {fork}, but the local WAL continues to {data.ControlLsn}";
     }
@@ -43,17 +43,7 @@ public static class WalOrigin
     /// <summary>Whether the WAL files show that a crashed primary wrote nothing that the leader lacks, as after a revert to an earlier snapshot.</summary>
     private static bool EndsInLineage(ClusterState state, PresentData data) =>
         data.WalEnd is { } end && end.Timeline == data.Timeline
-        && end.Lsn <= (end.Timeline == state.LatestPromotion!.Timeline ? state.Lease?.KnownLsn : WhereLeft(state, end.Timeline));
-
-    /// <summary>Where the leader's history left a timeline, as far as the log knows.</summary>
-    internal static Lsn? WhereLeft(ClusterState state, TimelineId timeline)
-    {
-        foreach (Promotion promotion in state.Lineage)
-            if (promotion.ParentTimeline == timeline) return promotion.ForkLsn;
-        foreach (HistoryEntry entry in state.History)
-            if (entry.Timeline == timeline) return entry.SwitchLsn;
-        return null;
-    }
+        && end.Lsn <= (end.Timeline == state.LatestPromotion!.Timeline ? state.Lease?.KnownLsn : state.SwitchPointOf(end.Timeline));
 
     /// <summary>
     /// WAL of a timeline number of the leader's history that came from elsewhere: it was streamed from a promotion that the log never recorded.
@@ -69,10 +59,10 @@ public static class WalOrigin
             _ => (default, []),
         };
         // A timeline that the leader's history does not have is one that pg_rewind sees.
-        if (timeline != latest.Timeline && WhereLeft(view.State, timeline) is null) return null;
+        if (timeline != latest.Timeline && view.State.SwitchPointOf(timeline) is null) return null;
         foreach (TimelineFork fork in history)
         {
-            if (WhereLeft(view.State, fork.Timeline) is { } left && fork.SwitchLsn != left)
+            if (view.State.SwitchPointOf(fork.Timeline) is { } left && fork.SwitchLsn != left)
                 return $"this member's timeline {timeline} branched off timeline {fork.Timeline} at {fork.SwitchLsn}, but the cluster's timeline branched off at {left}";
         }
         return null;

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Primary;
@@ -29,6 +30,7 @@ public static class NodeFailures
             : null;
         if (view is { Data: UnusableData unusable, Server: ServerStopped, Memory.Disks.IsTroubled: false }) return unusable.Reason;
         if (failing is { } found) return $"{found.what}: {RetryRules.WhyLater(view, found.kind)}";
+        if (HandRestoreRules.Problem(view.Observed) is { } restored) return restored.Message;
         if (view.MissingWal is { } missing) return RevertDecisions.WhyNotElectable(view, missing);
         if (WhyStoppedInPause(view) is { } paused) return paused;
         if (StandbyClusterDecisions.IsCutOffFromRemote(view))
@@ -66,7 +68,7 @@ public static class NodeFailures
         bool runs = view.Server is PrimaryServer or StandbyServer;
         if (!runs && RetryRules.AttemptsOf(view, ActionKind.Rewind) is not null) return NodeRule.RejoinRewindFailed.Id;
         if (!runs && RetryRules.AttemptsOf(view, ActionKind.StartStandby) is not null) return NodeRule.FollowStartFailed.Id;
-        if (view.MissingWal is not null) return ProblemCodes.Reverted;
+        if (view.MissingWal is not null) return HandRestoreRules.Find(view.Observed) is null ? ProblemCodes.Reverted : ProblemCodes.Restored;
         if (WhyStoppedInPause(view) is not null) return NodeRule.PauseNoStart.Id;
         if (StandbyClusterDecisions.IsCutOffFromRemote(view)) return ProblemCodes.RemoteSilent;
         return view.Server is StandbyServer && ReplicaSources.CircleOf(view) is not null ? ProblemCodes.ReplicationCycle : ProblemCodes.Unclassified;

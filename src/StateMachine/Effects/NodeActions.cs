@@ -60,6 +60,8 @@ public sealed record PromoteAction(Epoch Epoch) : NodeAction
     public TimelineId? From { get; init; }
     /// <summary>Whether PostgreSQL must first be started with synchronous standby names that make every commit wait.</summary>
     public bool BlocksCommits { get; init; }
+    /// <summary>The timelines whose numbers the promotion must skip; null if the next number is free.</summary>
+    public SkippedTimelines? Skips { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.Promote;
     /// <inheritdoc/>

@@ -30,6 +30,7 @@ internal static class ElectionDecisions
         static (view, _) => KeepFailsafePromise(view),
         StayOutInPause,
         static (view, _) => RecoveryDecisions.ResumeArchive(view, null),
+        AwaitArchivedTimeline,
         RaceBackoff,
         YieldToNamedCandidate,
     ];
@@ -39,7 +40,10 @@ internal static class ElectionDecisions
 
     /// <summary>With priority 0, a member reports its WAL and cannot win.</summary>
     private static int PriorityOf(NodeView view) =>
-        FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? view.Traits.FailoverPriority : 0;
+        FencingDecisions.WhyUnprotected(view) is null && WhyPromotionWaits(view) is null ? TaggedPriority(view) : 0;
+
+    private static int TaggedPriority(NodeView view) =>
+        Fitness.IsLastResort(view.State, view.Self) ? Math.Max(1, view.Traits.FailoverPriority) : view.Traits.FailoverPriority;
 
     private static Decision? KeepCandidacy(NodeView view, Vacancy vacancy)
     {
@@ -97,6 +101,13 @@ internal static class ElectionDecisions
         bool confirmsCandidate = vacancy.Candidate is not null && ClientRules.IsAsked(view) && view.Server is StandbyServer { LowLimits: "" };
         return confirmsCandidate ? null : Decision.Wait(NodeRule.PauseNoElection, "the cluster is paused, so there is no automatic failover");
     }
+
+    /// <summary>A member on an earlier timeline would be promoted without the archived WAL of the later one.</summary>
+    private static Decision? AwaitArchivedTimeline(NodeView view, Vacancy vacancy) =>
+        view is { Traits.RestoresFromArchive: true, Server: StandbyServer { Upstream: null } or ServerStarting { Recovery.End: not null } }
+        && ArchivedWalRules.IsOnEarlierTimeline(view) && ArchivedWalRules.Need(view) != ArchiveNeed.None
+            ? DeclineOnce(view, vacancy, $"this member has not reached timeline {view.State.LatestPromotion!.Timeline}, and the WAL archive may have newer WAL")
+            : null;
 
     private static Decision? YieldToNamedCandidate(NodeView view, Vacancy vacancy) =>
         YieldRules.StandsAside(view) ? Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover") : null;
@@ -225,7 +236,7 @@ internal static class ElectionDecisions
         UnfinishedData unfinished => $"the data directory is incomplete: the {unfinished.Work} operation was interrupted",
         UnusableData unusable => unusable.Reason,
         _ when view.Memory.Disks.IsTroubled => view.Memory.Disks.Reason,
-        _ when view.Traits.FailoverPriority <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
+        _ when TaggedPriority(view) <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
         _ when WalOrigin.IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
         _ when WalOrigin.UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
         _ when view.Memory.Replication.Replay.Reason is { } bad => $"{bad}; the member must be re-cloned from a leader",

@@ -32,7 +32,8 @@ internal static class ElectionTimeouts
         }
         long ttlMs = state.Settings.TtlMs;
         bool triedWithTheseAnswers = vacancy.LastFruitlessIndex > 0 && vacancy.LastAnswerIndex <= vacancy.LastFruitlessIndex;
-        if (triedWithTheseAnswers) return clock.FruitlessAtMs + ttlMs;
+        // A candidate on an earlier timeline becomes eligible when the member that it waits for stops reporting.
+        if (triedWithTheseAnswers && !HasSupersedingWinner(state, vacancy)) return clock.FruitlessAtMs + ttlMs;
         // Whoever else is slow to answer is better than a node that people work on.
         bool onlySpared = vacancy.Candidate is null && vacancy.Stands.Keys.All(node => state.Members.GetValueOrDefault(node) is { Maintenance: not null });
         long due = clock.VacancyAtMs
@@ -41,6 +42,9 @@ internal static class ElectionTimeouts
         bool groupJustStarted = clock.VacancyAtMs - startedMs < ttlMs;
         return groupJustStarted ? Math.Max(due, startedMs + ttlMs) : due;
     }
+
+    private static bool HasSupersedingWinner(ClusterState state, Vacancy vacancy) =>
+        ElectionRules.Judge(state, vacancy).Winner is { } winner && SupersedingRules.Applies(state, winner);
 
     /// <summary>Whether the candidate of a switchover has yet to answer. A timeout opens the election to all members.</summary>
     private static bool AwaitsCandidate(ClusterState state, Vacancy vacancy) =>

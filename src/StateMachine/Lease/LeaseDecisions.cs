@@ -31,6 +31,9 @@ internal static class LeaseDecisions
         if (view is { Data: UnusableData unread, Server: PrimaryServer })
             return Decision.Wait(NodeRule.LeaderUnreadData, $"PostgreSQL keeps running, but the agent cannot inspect the data directory: {unread.Reason}");
         string reason = view.Data is UnusableData unusable ? unusable.Reason : "the leader has no usable data";
+        // An operator may be in the middle of a restore.
+        if (view is { Server: ServerStopped, State: { Settings.Pause: true, Handover: null, Leadership: Led } })
+            return Decision.Wait(NodeRule.PauseNoStart, $"{reason}; this member keeps the lease while the cluster is paused");
         return view.Server is ServerStopped
             ? Release(view, lease, VacancyReason.StartFailed, reason)
             : Decision.Do(NodeRule.LeaderLostData, reason, new Fence());

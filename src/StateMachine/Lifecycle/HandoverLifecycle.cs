@@ -93,7 +93,7 @@ public static class HandoverLifecycle
                 : null),
         For("the candidate is not already the leader, unless the request accepts data loss for its promotion", static (state, c) =>
             c.Candidate is { } self && self == state.Leader
-            && !(c.AcceptsDataLoss && state is { Leadership: Elected, FeatureLevel: >= FeatureLevels.ArchiveLevel })
+            && !(c.AcceptsDataLoss && state is { Leadership: Elected, FeatureLevel: >= FeatureLevels.ArchiveLevel } or { Restored: not null })
                 ? new(OutcomeCode.RequestConflict, Why.LeadsAlready.Of(self))
                 : null),
     ];

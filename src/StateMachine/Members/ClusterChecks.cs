@@ -41,7 +41,7 @@ public static class ClusterChecks
                 ? null
                 : Why.TimelineTaken.Of(c.Timeline, latest.Node, latest.ParentTimeline, latest.ForkLsn);
         }
-        return follows || c.ParentTimeline >= latest.Timeline || RestoresAncestor(state, c)
+        return follows || c.ParentTimeline >= latest.Timeline || RestoresAncestor(state, c) || Supersedes(state, c)
             ? null
             : Why.OtherBranch.Of(c.Timeline, c.ParentTimeline, latest.Node, latest.Timeline);
     }
@@ -54,6 +54,11 @@ public static class ClusterChecks
         state is { FeatureLevel: >= FeatureLevels.AncestorRestoreLevel, Leadership: Led led } && c.ParentTimeline.IsKnown
             && c.ParentTimeline < led.Promotion.Timeline
         && (state.Lineage.Any(old => old.ParentTimeline == c.ParentTimeline) || state.History.Any(left => left.Timeline == c.ParentTimeline));
+
+    /// <summary>Whether a winner that lacks the last recorded promotion reports the history that replaces the recorded one.</summary>
+    internal static bool Supersedes(ClusterState state, ReportPromoted c) =>
+        state.Lease is { SupersedingTimeline: not null } && c.History is [.., var last] && last == new TimelineFork(c.ParentTimeline, c.ForkLsn)
+        && c.History.Zip(c.History.Skip(1)).All(static pair => pair.First.Timeline < pair.Second.Timeline);
 
     /// <summary>Why a registered node must stay, or null. Asked before its vote is taken from it, too.</summary>
     /// <param name="state">The applied state.</param>

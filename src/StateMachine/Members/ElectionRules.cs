@@ -18,6 +18,9 @@ public static class ElectionRules
     [
         NamedCandidateRefusal,
         static (state, vacancy, _) => vacancy.Candidate is null && state.Settings.Pause ? (VerdictRule.Paused, Why.Paused.Of()) : null,
+        static (state, _, stand) => state.Restored is { } restored && !Fitness.IsWanted(state, stand.Node)
+            ? (VerdictRule.Restored, Why.RestoredByHand.Of(restored.Name))
+            : null,
         static (_, _, stand) => stand.FailoverPriority <= 0 ? (VerdictRule.NoFailover, Why.NoFailover.Of(stand.FailoverPriority)) : null,
         static (state, _, stand) => Fitness.Reverted(state, stand.Node, stand.Continuity),
         static (state, _, stand) => Fitness.Refusal(state, stand.Node, stand.Incarnation),
@@ -39,6 +42,11 @@ public static class ElectionRules
             else eligible.Add(stand);
         }
         bool IsWorkedOn(Stand stand) => state.Members.GetValueOrDefault(stand.Node) is { Maintenance: not null };
+        if (eligible.Find(stand => !SupersedingRules.Applies(state, stand)) is { } current)
+        {
+            RefuseUnlessAlone(eligible, refused, stand => SupersedingRules.Applies(state, stand) && !Fitness.AcceptsDataLoss(state, stand.Node),
+                VerdictRule.Lineage, Why.NewerTimelineAwaited.Of(current.Node));
+        }
         RefuseUnlessAlone(eligible, refused, stand => vacancy.Barred.Contains(stand.Node), VerdictRule.Barred, Why.FailedBefore.Of());
         RefuseUnlessAlone(eligible, refused, IsWorkedOn, VerdictRule.Maintenance, Why.InMaintenance.Of());
         foreach (Decline decline in vacancy.Declines.Values)
@@ -158,11 +166,13 @@ public static class ElectionRules
         state is { IsStandbyCluster: false, LatestPromotion: null }
         && vacancy.Stands.Values.Max(static other => other.Timeline) is var highest && stand.Timeline != highest
             ? (VerdictRule.Lineage, Why.TimelineBelowOther.Of(stand.Timeline, highest))
-            : Fitness.OffLineage(state, stand.Timeline, stand.History);
+            : SupersedingRules.Refusal(state, vacancy, stand);
 
     private static (VerdictRule, Grounds)? LagRefusal(ClusterState state, Vacancy vacancy, Stand stand)
     {
         if (vacancy.Candidate is not null || !vacancy.LastLeaderLsn.IsValid) return null;
+        // The request outlasts the first round of the election, which a candidate misses if it has to start first.
+        if (state.FeatureLevel >= FeatureLevels.WayOutLevel && Fitness.AcceptsDataLoss(state, stand.Node)) return null;
         // What it lacks comes from the remote primary, and that may have fewer bytes than before, after a failover of its own.
         if (state.IsStandbyCluster) return null;
         // Who is of the synchronous set has every acknowledged commit. What it lacks was promised to nobody, and nobody else may lead.

@@ -33,9 +33,9 @@ public static class Fitness
     }
 
     /// <summary>Why a member would decline every election, by what it reports; null when it would stand.</summary>
-    public static string? WhyDeclines(MemberReport report) =>
+    public static string? WhyDeclines(MemberReport report, bool ignoresTags = false) =>
         report.DiskTrouble.Length > 0 ? report.DiskTrouble
-        : MemberTags.Of(report).FailoverPriority <= 0 ? "nofailover is set"
+        : !ignoresTags && MemberTags.Of(report).FailoverPriority <= 0 ? "nofailover is set"
         : report.WatchdogFailed ? "not watchdog capable"
         : null;
 
@@ -65,6 +65,10 @@ public static class Fitness
 
     /// <summary>Whether an operator wants this very node to lead, and takes the loss of acknowledged commits for it.</summary>
     internal static bool AcceptsDataLoss(ClusterState state, NodeName node) => state.Handover is { AcceptsDataLoss: true } && IsWanted(state, node);
+
+    /// <summary>Whether an operator overrides the member's <c>nofailover</c> tag. That is possible only while the cluster has no leader.</summary>
+    internal static bool IsLastResort(ClusterState state, NodeName node) =>
+        state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Vacancy: not null } && AcceptsDataLoss(state, node);
 
     /// <summary>Whether an operator asks for a failover to this very node.</summary>
     internal static bool IsWanted(ClusterState state, NodeName node) =>

@@ -52,7 +52,8 @@ public static class Lineages
     /// How far the candidate has the former leader's WAL. After a fork that is the fork point, unless the candidate was itself elected and wrote the rest.
     /// </summary>
     internal static Lsn<ProvenEnd> SharedEnd(ClusterState state, Stand stand) =>
-        ForkOf(state, stand) is { } fork && !(state.PendingPromotions ?? []).Any(pending => pending.Node == stand.Node)
+        SupersedingRules.Applies(state, stand) ? SupersedingRules.CommonEnd(state, stand).As<ProvenEnd>()
+        : ForkOf(state, stand) is { } fork && !(state.PendingPromotions ?? []).Any(pending => pending.Node == stand.Node)
             ? fork.As<ProvenEnd>()
             : stand.EndOfWal;
 

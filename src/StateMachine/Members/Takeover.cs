@@ -67,8 +67,7 @@ public static class Takeover
                 || one.Member is { Presence: MemberPresence.Alive, Report: { State: PostgresState.Running, Role: PostgresRole.Replica, DiskTrouble: "" } })
             .Select(one => one.IsEligible ? CandidacyOf(state, one.Member) : CandidacyOf(state, one.Member) with { FailoverPriority = 0 })
             .ToImmutableSortedDictionary(static stand => stand.Node, static stand => stand);
-        Vacancy vacancy = state.Vacancy ?? new(default, VacancyReason.LeaseExpired, Grounds.None, state.Leader, null, default,
-            state.Lease?.KnownLsn ?? default, stands, ImmutableSortedDictionary<NodeName, Decline>.Empty, state.Lease?.Barred ?? [], 0, 0);
+        Vacancy vacancy = ExpectedVacancy(state);
         CandidateVerdict[] ranked =
             [.. ElectionRules.Judge(state, vacancy with { Stands = stands.SetItems(vacancy.Stands).RemoveRange(vacancy.Declines.Keys) }).Verdicts];
         return new([.. from one in verdicts
@@ -79,17 +78,24 @@ public static class Takeover
                            : one]);
     }
 
+    /// <summary>The open election, or the one that would open if the lease expired now.</summary>
+    internal static Vacancy ExpectedVacancy(ClusterState state) => state.Vacancy
+        ?? new(default, VacancyReason.LeaseExpired, Grounds.None, state.Leader, null, default, state.Lease?.KnownLsn ?? default,
+            ImmutableSortedDictionary<NodeName, Stand>.Empty, ImmutableSortedDictionary<NodeName, Decline>.Empty, state.Lease?.Barred ?? [], 0, 0);
+
     private static TakeoverObstacle ObstacleOf(CandidateVerdict refused, Member member) => new(
         refused.Why.Code is { Length: > 0 } code ? code : "election.declined", refused.Reason,
         refused.Rule == VerdictRule.Lag && member.Report.ReplicationState == "streaming" ? ObstacleKind.Lag : ObstacleKind.Lasting);
 
     /// <summary>A report has no timeline history, so the recorded one is assumed.</summary>
-    private static Stand CandidacyOf(ClusterState state, Member member, Lsn? endOfWal = null)
+    internal static Stand CandidacyOf(ClusterState state, Member member, Lsn? endOfWal = null)
     {
         MemberReport report = member.Report;
         Lsn end = endOfWal ?? report.ReachedLsn;
         Promotion? latest = state.LatestPromotion;
-        ImmutableArray<TimelineFork> history = latest is { ParentTimeline.IsKnown: true } ? [new(latest.ParentTimeline, latest.ForkLsn)] : [];
+        ImmutableArray<TimelineFork> history = latest is { ParentTimeline.IsKnown: true } && latest.ParentTimeline < report.Timeline
+            ? [new(latest.ParentTimeline, latest.ForkLsn)]
+            : [];
         if (report.Timeline > latest?.Timeline) history = history.Add(new(latest.Timeline, end));
         return new(default, member.Name, report.Incarnation, report.Timeline, end.As<ProvenEnd>(), new(end.Value - (ulong)ReplayLag(report)),
             MemberTags.Of(report).FailoverPriority, history, 0)

@@ -18,7 +18,7 @@ internal static class TakeoverChecks
         new("member.stopped", Now, IsStopped),
         new("member.not-replica", Now, IsNoReplica, ObstacleKind.Reconnection),
         new("member.non-voter", Always, static (state, member) => NonVoterRules.WhyNotPromoted(state, member.Name)),
-        new("member.declines", Always, static (_, member) => Fitness.WhyDeclines(member.Report)),
+        new("member.declines", Always, static (state, member) => Fitness.WhyDeclines(member.Report, Fitness.IsLastResort(state, member.Name))),
         new("member.nosync", TakeoverPurpose.InPrinciple, IsNeverSynchronous),
         new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),
         new("member.timeline", Requested, IsOnOtherTimeline, ObstacleKind.Reconnection),
@@ -43,14 +43,18 @@ internal static class TakeoverChecks
         Fitness.IsWanted(state, member.Name) ? null : member.Maintenance?.After("the member was put into node maintenance");
 
     /// <summary>A standby whose start waits for the archive can continue once an operator has accepted the loss.</summary>
-    private static string? IsStopped(ClusterState state, Member member) => member.Report.State == PostgresState.Running
+    private static string? IsStopped(ClusterState state, Member member) => member.Report.State == PostgresState.Running || EndsRestore(state, member)
         || (state.Leadership is not Led && Fitness.AcceptsDataLoss(state, member.Name)
             && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs))
             ? null
             : "PostgreSQL is not running";
 
     private static string? IsNoReplica(ClusterState state, Member member) =>
-        member.Report.Role != PostgresRole.Replica ? "the member is not a replica yet" : null;
+        member.Report.Role != PostgresRole.Replica && !EndsRestore(state, member) ? "the member is not a replica yet" : null;
+
+    /// <summary>After a restore by hand, the servers are usually stopped. The agent starts the chosen one for the election, also in a pause.</summary>
+    private static bool EndsRestore(ClusterState state, Member member) =>
+        state.Restored is not null && Fitness.IsWanted(state, member.Name) && member.Report.SystemIdentifier == state.SystemIdentifier;
 
     private static string? IsNeverSynchronous(ClusterState state, Member member) =>
         state.Sync.Leader is not null && !IsSynchronous(state, member) && MemberTags.Of(member.Report) is { NoSync: true } or { NoStream: true }
@@ -61,14 +65,19 @@ internal static class TakeoverChecks
         member.Report.ReplicationState != "streaming" ? "the member is not streaming from the leader" : null;
 
     private static string? IsOnOtherTimeline(ClusterState state, Member member) =>
-        state.Leadership is Led { Promotion.Timeline: { IsKnown: true } timeline } && member.Report.Timeline is var own && own != timeline
+        IsJudgedByElection(state, member) ? null
+        : state.Leadership is Led { Promotion.Timeline: { IsKnown: true } timeline } && member.Report.Timeline is var own && own != timeline
             ? $"the member is on timeline {own}, {(own < timeline ? "behind" : "ahead of")} the leader's timeline {timeline}"
             : Fitness.OffLineage(state, member.Report.Timeline, null)?.Why.Sentence;
+
+    private static bool IsJudgedByElection(ClusterState state, Member member) => EndsRestore(state, member)
+        || (state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Vacancy: { } vacancy }
+            && (vacancy.Stands.ContainsKey(member.Name) || Fitness.AcceptsDataLoss(state, member.Name)));
 
     /// <summary>Only a candidacy has the timeline history. A report shows the timeline that replay has reached.</summary>
     private static (VerdictRule Rule, Grounds Why)? ElectionRefusal(ClusterState state, Member member) =>
         Fitness.Refusal(state, member.Name, member.Report.Incarnation) ?? (state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
-            ? Fitness.OffLineage(state, stand.Timeline, stand.History) ?? Lineages.Unexplained(state, stand)
+            ? SupersedingRules.Refusal(state, state.Vacancy, stand) ?? Lineages.Unexplained(state, stand)
             : null);
 
     private static bool IsSynchronous(ClusterState state, Member member) => state.Sync.Contains(member.Name, member.Report.Incarnation);

@@ -18,6 +18,10 @@ public sealed record Situation(SituationKind Kind, string Headline, ImmutableArr
     /// <summary>The failover that follows because the leader has stopped renewing its lease; null otherwise.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ExpectedFailover? Failover { get; init; }
+
+    /// <summary>The commands that end a wait for the operator, with the smallest loss first; null if there are none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<NextStep>? NextSteps { get; init; }
 }
 
 /// <summary>Cases of <see cref="Situation"/>.</summary>

@@ -38,7 +38,10 @@ public static class Situations
         else if (state is { Operation: null, Upgrade.IsFinished: false }) reasons.Add(state.Upgrade.NextStep);
         if (state.Leadership is not Led)
             foreach (Member member in state.Members.Values) AddProblems(member, reasons);
-        return new(kind, text, reasons.ToImmutable()) { Failover = failover };
+        ImmutableArray<NextStep> steps = NextSteps.Of(state);
+        reasons.AddRange(steps.Select(static step => step.Describe()));
+        if (kind == SituationKind.NobodyEligible && steps.IsEmpty) AddLastResort(state, reasons);
+        return new(kind, text, reasons.ToImmutable()) { Failover = failover, NextSteps = steps.IsEmpty ? null : steps };
     }
 
     private static string? NoQuorum(ClusterState state, ImmutableArray<VoterHealth> voters, ImmutableArray<string>.Builder reasons)
@@ -170,30 +173,28 @@ public static class Situations
                 $"{stand.Node} is a candidate with timeline {stand.Timeline}, WAL up to {stand.EndOfWal}, failover_priority "
                     + $"{stand.FailoverPriority}{Refusal(events, vacancy, stand.Node)}");
         foreach (Decline decline in vacancy.Declines.Values) reasons.Add($"{decline.Node} declined: {decline.Reason}");
-        int awaited = 0;
         foreach (Peer peer in state.Peers.Values)
         {
             if (!NonVoterRules.TakesPartInElections(state, peer) || vacancy.Stands.ContainsKey(peer.Name) || vacancy.Declines.ContainsKey(peer.Name)) continue;
             bool former = peer.Name == vacancy.FormerHolder;
-            if (!former) awaited++;
             reasons.Add($"{peer.Name} {(former ? "is the old leader, and the election does not wait for its response" : "has not responded yet")}: {Doing(state, peer.Name)}");
         }
         if (state.Sync is { Leader: { } primary } set)
         {
             string answers = set.Quorum > 0 ? $". A standby needs {set.Quorum} of the others to confirm that they have no newer WAL" : "";
             reasons.Add($"synchronous mode: only {EventSentences.Names([primary, .. set.Standbys.Select(static m => m.Node)])} can be elected{answers}. "
-                + "'patroni-raft failover --candidate NODE --accept-data-loss' overrides this rule and may lose acknowledged commits");
+                + "Another member may lack acknowledged commits");
         }
-        AddWaysOut(state, vacancy, reasons);
         if (state.Settings.Pause)
         {
-            reasons.Add("the cluster is paused, so there is no automatic failover: run 'patroni-raft resume' or 'patroni-raft failover --candidate NODE'");
+            reasons.Add("the cluster is paused, so there is no automatic failover");
             return (SituationKind.Paused, headline);
         }
-        if ((vacancy.LastFruitlessIndex > 0 && vacancy.LastFruitlessIndex >= vacancy.LastAnswerIndex) || (awaited == 0 && vacancy.Stands.IsEmpty))
+        if (NextSteps.HasNoWinner(state, vacancy))
         {
-            reasons.Add(
-                "no candidate is eligible, and the election stays open. Start an eligible member, or run 'patroni-raft failover --candidate NODE'");
+            reasons.Add(state.Restored is null
+                ? "no candidate is eligible, and the election stays open. If possible, start the member with the newest data"
+                : "the cluster waits until an operator keeps or undoes the restore");
             return (SituationKind.NobodyEligible, headline);
         }
         return (SituationKind.ElectionOpen, headline);
@@ -211,25 +212,17 @@ public static class Situations
         return "";
     }
 
-    /// <summary>The commands with which an operator continues from data that may not lead by itself.</summary>
-    private static void AddWaysOut(ClusterState state, Vacancy vacancy, ImmutableArray<string>.Builder reasons)
+    /// <summary>The remedies if no request for a failover can succeed.</summary>
+    private static void AddLastResort(ClusterState state, ImmutableArray<string>.Builder reasons)
     {
-        // The state that the command line reads has no lineage. There, the member's mark shows which timeline it had reached.
-        bool HasLastPromotion(Stand stand) => state.LatestPromotion is null
-            ? !(state.Members.GetValueOrDefault(stand.Node)?.HighWater?.Position.Timeline > stand.Timeline)
-            : Fitness.OffLineage(state, stand.Timeline, stand.History) is null;
-        Stand[] current = [.. vacancy.Stands.Values.Where(HasLastPromotion)];
-        foreach (Stand stand in current)
+        Member[] running = [.. state.Members.Values.Where(static member => member is { Presence: MemberPresence.Alive, Report.SystemIdentifier: not 0 })];
+        foreach (Member member in running.Where(member => state.IsNonVoter(member.Name)))
+            reasons.Add($"to let {member.Name} become a candidate, set raft.voter to true there and reload its agent");
+        if (running.Any(member => !state.IsNonVoter(member.Name) && Fitness.WhyDeclines(member.Report) is null))
         {
-            if ((Fitness.Reverted(state, stand.Node, stand.Continuity) ?? Lineages.Unexplained(state, stand)) is not null)
-                reasons.Add($"to promote {stand.Node} anyway, run: patroni-raft failover --candidate {stand.Node} --accept-data-loss");
-        }
-        if (current.Length == 0 && (vacancy.Stands.Values.Any(static stand => stand.Continuity == DataContinuity.Reverted)
-            || (state.Members.Keys.All(node => vacancy.Declines.ContainsKey(node) || state.IsNonVoter(node))
-                && state.Members.Values.Any(static member => member.Report.IsReverted))))
-        {
-            reasons.Add("no candidate contains the last promotion. If no newer copy of the data can be recovered, run 'patroni-raft remove': "
-                + "the cluster then forgets its timeline history and adopts the remaining data; see docs/data-protection.md");
+            reasons.Add("if the causes above cannot be removed, and no newer copy of the data can be recovered, run 'patroni-raft remove': the cluster "
+                + "then forgets its timeline history and adopts the remaining data. All commits that only other members have are lost; "
+                + "see docs/data-protection.md");
         }
     }
 

@@ -55,7 +55,8 @@ internal static class StoryLoss
             : vanished.Length > 0 ? $" {EventSentences.Names(vanished)} won an earlier election and then lost the lease. Any commits made there may be missing."
             : "";
         bool isRefilled = elected.Continuity == DataContinuity.Refilled;
-        bool mayLackOwnWal = isReverted || isRefilled || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
+        bool mayLackOwnWal = isReverted || isRefilled || elected.AbandonedTimeline is not null
+            || (elected.ForkLsn is not null && !loss.Vanished.Contains(elected.Winner));
         bool hasOwnWal = elected.Winner == former && !mayLackOwnWal && !HasOtherData(new(former, loss.Data));
         if (unknown.Length == 0 && hasOwnWal)
             return new(LossKind.Nothing, 0, opening.LastLeaderLsn, had, 0,
@@ -81,6 +82,7 @@ internal static class StoryLoss
         }
         string why = isReverted ? $"the data of {elected.Winner} had gone back in time, and an operator accepted the loss"
             : isRefilled ? $"the data directory of {elected.Winner} is a copy from before its last promotion"
+            : elected.AbandonedTimeline is { } abandoned ? $"{elected.Winner} had not followed timeline {abandoned}, which the cluster has abandoned"
             : mayLackOwnWal ? $"{elected.Winner} is on a timeline that forks from the old primary's timeline at {had}"
             : set.Leader is null ? "replication is asynchronous"
             : set.Leader == elected.Winner || set.Standbys.Any(member => member.Node == elected.Winner)

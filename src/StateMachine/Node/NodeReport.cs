@@ -63,6 +63,7 @@ internal static class NodeReport
 
     private static ProblemList Urgent(NodeObservation world, ServerView server, NodeMemory known) => ProblemList.Of(
     [
+        HandRestoreRules.Problem(world),
         .. known.Problems.Items,
         known.Disks.IsTroubled ? new(ProblemCodes.Disk, known.Disks.Reason) : null,
         SyncKeeper.WhyBlocked(known.Sync.Progress, server, world.NowMs) is { } blocked ? new(ProblemCodes.CommitsBlocked, blocked) : null,

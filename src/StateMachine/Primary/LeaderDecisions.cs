@@ -1,5 +1,6 @@
 using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
@@ -48,6 +49,8 @@ internal static class LeaderDecisions
             case PrimaryServer primary when primary.Timeline < led.Promotion.Timeline:
                 return Decision.Do(NodeRule.LeaderWrongTimeline, $"killing PostgreSQL (automatic fencing): it writes to timeline {primary.Timeline}, but the cluster is on timeline {led.Promotion.Timeline}",
                     new Fence());
+            case PrimaryServer when HandRestoreRules.Problem(view.Observed) is { } restored:
+                return Decision.Wait(NodeRule.DataRestored, restored.Message);
             case PrimaryServer primary when primary.Timeline > led.Promotion.Timeline:
                 return PromotionDecisions.ReportPromotion(view, led.Lease, primary);
             case PrimaryServer primary when !led.Checkpointed:

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Elections;
 using Patroni.Raft.StateMachine.Lease;
@@ -45,14 +46,17 @@ internal static class PromotionDecisions
             case StandbyServer { LowLimits.Length: > 0 } low when !RetryRules.FailedHere(view, ActionKind.Restart):
                 return Decision.Do(NodeRule.LeaderLowLimits, $"{RecoveryDecisions.WhyReplayWaits(low)}; restarting PostgreSQL with the primary's values before the promotion",
                     new RunAction(new RestartAction(null, null)));
+            case StandbyServer earlier when StayOnTimeline(view, earlier.Timeline) is { } restart:
+                return restart;
             case StandbyServer behind when CatchUpRules.Decide(view, behind) is { } step:
                 return step;
             case StandbyServer late when ApplyFirst(view, late) is { } before:
                 return before;
             case StandbyServer when SyncDecisions.PrepareSynchronous(view, lease) is { } first:
                 return first.Rule == NodeRule.LeaderSyncNames && IsWinnerOverdue(view) ? GiveUpNames(view, first) : first;
-            case StandbyServer:
-                return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}", new RunAction(new PromoteAction(lease.Epoch)));
+            case StandbyServer standby:
+                return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}",
+                    new RunAction(new PromoteAction(lease.Epoch) { Skips = TimelineRules.Skipped(view.Observed, new(standby.Timeline, standby.ReachedLsn)) }));
             case PrimaryServer primary:
                 return ReportPromotion(view, lease, primary);
             // After a crash during the catch-up, a promotion without SQL needs a server that receives nothing.
@@ -61,7 +65,7 @@ internal static class PromotionDecisions
                 return Decision.Do(NodeRule.LeaderCatchUp, "restarting PostgreSQL without an upstream before the promotion",
                     new RunAction(new RestartAction(null, null)));
             case ServerStarting when !IsPromotedHere(view) && RecoveryDecisions.EndWithoutSql(view) is { } end:
-                return PromoteWithoutSql(view, lease, end);
+                return StayOnTimeline(view, end.Timeline) ?? PromoteWithoutSql(view, lease, end);
             case ServerStarting { Recovery.RestoreBusyMs: 0 } starting when LeaderDecisions.IsOverdue(view, starting.SinceMs):
                 return LeaderDecisions.GiveUpStart(view, LeaderDecisions.NotStarted(view));
             // A promotion that cannot be reported makes nobody a primary.
@@ -76,6 +80,20 @@ internal static class PromotionDecisions
             default:
                 return Decision.Wait(NodeRule.LeaderStarting, "waiting for PostgreSQL to start");
         }
+    }
+
+    /// <summary>
+    /// PostgreSQL makes its recovery target the parent of the new timeline, even if it has no WAL of that target. A winner that abandons
+    /// a later timeline must therefore target its own, which takes a restart.
+    /// </summary>
+    private static Decision? StayOnTimeline(NodeView view, TimelineId own)
+    {
+        if (TimelineRules.Skipped(view.Observed, new(own, default)) is not { } skipped || view.Server.Recovery.FixedTimeline == own) return null;
+        string failure = $"PostgreSQL could not be restarted with recovery_target_timeline {own}";
+        return RetryRules.FailedHere(view, ActionKind.Restart)
+            ? Decision.Do(NodeRule.LeaderPromotionFailed, $"{failure}; killing PostgreSQL so that another member can take over", new Fence { GivesUpStart = failure })
+            : Decision.Do(NodeRule.LeaderOwnTimeline, $"restarting PostgreSQL on timeline {own} before the promotion, because timeline {skipped.Last} is abandoned",
+                new RunAction(new RestartAction(null, null)));
     }
 
     /// <summary>The decision while a promotion waits for <c>restore_command</c>; null if the promotion continues.</summary>
@@ -111,13 +129,15 @@ internal static class PromotionDecisions
 
     internal static Decision ReportPromotion(NodeView view, LeaderLease lease, PrimaryServer primary)
     {
-        if (UnrecordedHistory(view.State, view.Self, primary) is { IsEmpty: false } missing)
+        bool supersedes = lease.SupersedingTimeline is not null;
+        if (!supersedes && UnrecordedHistory(view.State, view.Self, primary) is { IsEmpty: false } missing)
             return Decision.Do(NodeRule.LeaderReportHistory, "adding missing timeline switches to the cluster's timeline history",
                 new Propose(new AppendHistory(lease.Epoch, missing)));
         bool first = view.State.Lineage.IsEmpty || primary.History.IsEmpty;
         TimelineFork? fork = first ? null : primary.History[^1];
         return Decision.Do(NodeRule.LeaderReportPromoted, $"PostgreSQL is primary on timeline {primary.Timeline}",
-            new Propose(new ReportPromoted(lease.Epoch, view.Self, primary.Timeline, fork?.Timeline ?? default, fork?.SwitchLsn ?? default)));
+            new Propose(new ReportPromoted(lease.Epoch, view.Self, primary.Timeline, fork?.Timeline ?? default, fork?.SwitchLsn ?? default)
+            { History = supersedes ? primary.History : [] }));
     }
 
     /// <summary>
@@ -189,6 +209,7 @@ internal static class PromotionDecisions
         Decision? first = SyncDecisions.PrepareSynchronous(view, lease);
         if (first is not null && first.Rule != NodeRule.LeaderSyncNames) return first;
         return Decision.Do(NodeRule.LeaderPromote, $"promoting PostgreSQL to primary in epoch {lease.Epoch}, although it does not accept connections yet",
-            new RunAction(new PromoteAction(lease.Epoch) { From = end.Timeline, BlocksCommits = first is not null }));
+            new RunAction(new PromoteAction(lease.Epoch)
+            { From = end.Timeline, BlocksCommits = first is not null, Skips = TimelineRules.Skipped(view.Observed, new(end.Timeline, end.Lsn)) }));
     }
 }

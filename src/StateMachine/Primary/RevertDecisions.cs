@@ -20,6 +20,7 @@ internal static class RevertDecisions
     internal static Decision? WhenReverted(NodeView view)
     {
         if (view.MissingWal is not { } missing || view.Data is not PresentData data) return null;
+        if (HandRestoreRules.Problem(view.Observed) is { } restored && WhenRestored(view, restored.Message) is { } decision) return decision;
         // In pause the operator may still be copying files, and the primary is the operator's business.
         if (view.State.Settings.Pause && (view.Server is ServerStopped || view.State.Leader == view.Self)) return null;
         string reason = RevertRules.Describe(view, missing);
@@ -41,6 +42,21 @@ internal static class RevertDecisions
             ? Decision.Wait(NodeRule.RevertedLeaveSet, $"{reason}; recording the revert in the data directory failed: {RetryRules.WhyLater(view, ActionKind.RenewIncarnation)}")
             : Decision.Do(NodeRule.RevertedLeaveSet, $"{reason}; the member's earlier WAL positions no longer count in leader elections",
                 new RunAction(new RenewIncarnationAction()));
+    }
+
+    /// <summary>The agent cannot know whether the restore should stay. It neither records the new timeline nor lets a replica take over.</summary>
+    private static Decision? WhenRestored(NodeView view, string reason)
+    {
+        NodeName? chosen = view.State.Handover is { Kind: HandoverKind.Failover } request ? request.Candidate : null;
+        // In a pause, a primary that the operator has started can also run without a lease.
+        if (view.State.Leader != view.Self && !(chosen is not null && ServerFacts.RunsAsPrimary(view.Server))) return null;
+        if (view.State.Settings.Pause && chosen is null)
+            return view.Observed.Agent.ShutdownRequested || view.Request.Kind != NodeRequest.None ? null : Decision.Wait(NodeRule.DataRestored, reason);
+        if (view.Server is not ServerStopped) return Decision.Do(NodeRule.RevertedFence, $"{reason}; killing PostgreSQL", new Fence());
+        // The election must find the restore in the Raft log.
+        return view.State is { FeatureLevel: >= FeatureLevels.WayOutLevel, Restored: null }
+            ? Decision.Wait(NodeRule.DataRestored, reason)
+            : LeaseDecisions.Release(view, view.State.Lease!, VacancyReason.DataReverted, reason, chosen);
     }
 
     /// <summary>

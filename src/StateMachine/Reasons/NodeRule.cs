@@ -34,6 +34,7 @@ public sealed class NodeRule
 
     internal static readonly NodeRule DataConfiguration = new("data.configuration", RuleKind.Trouble);
     internal static readonly NodeRule DataForeign = new("data.foreign", RuleKind.Trouble);
+    internal static readonly NodeRule DataRestored = new("data.restored", RuleKind.Trouble);
     internal static readonly NodeRule DataTaken = new("data.taken", RuleKind.Trouble);
     internal static readonly NodeRule DataUnfinished = new("data.unfinished", RuleKind.Trouble);
     internal static readonly NodeRule DataUnusable = new("data.unusable", RuleKind.Trouble);
@@ -157,6 +158,7 @@ public sealed class NodeRule
     internal static readonly NodeRule LeaderHung = new("leader.hung", RuleKind.Routine);
     internal static readonly NodeRule LeaderLostData = new("leader.lost-data", RuleKind.Routine);
     internal static readonly NodeRule LeaderLowLimits = new("leader.low-limits", RuleKind.Routine);
+    internal static readonly NodeRule LeaderOwnTimeline = new("leader.own-timeline", RuleKind.Routine);
     internal static readonly NodeRule LeaderPromote = new("leader.promote", RuleKind.Routine);
     internal static readonly NodeRule LeaderPromotionFailed = new("leader.promotion-failed", RuleKind.Routine);
     internal static readonly NodeRule LeaderRefused = new("leader.refused", RuleKind.Routine);

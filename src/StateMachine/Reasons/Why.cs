@@ -79,6 +79,13 @@ internal static class Why
         "timeline {0} is older than timeline {1} of another candidate");
     public static readonly With<TimelineId, NodeName, TimelineId> PromotionMissing = new("election.promotion-missing",
         "its timeline {0} does not contain the promotion of {1} to timeline {2}");
+    public static readonly With<NodeName> NewerTimelineAwaited = new("election.newer-timeline",
+        "{0} has a newer timeline, and may be elected instead");
+    public static readonly With<NodeName> RestoredByHand = new("election.restored",
+        "the data of {0} was restored by hand, so an operator must choose the next primary");
+    public static readonly With<NodeName> RestoreUndecided = new("config.restore-undecided",
+        "The cluster stays paused, because the data of {0} was restored by hand. To keep the restore, run 'patroni-raft failover --candidate {0} "
+            + "--accept-data-loss'. To undo the restore, run 'patroni-raft failover --candidate REPLICA'. 'patroni-raft explain' shows both choices.");
     public static readonly With<TimelineId, TimelineId> TimelineMissing = new("election.timeline-missing",
         "the history of its timeline {0} does not contain timeline {1}");
     public static readonly With<TimelineId, Lsn, NodeName> OtherFork = new("election.other-fork",

@@ -70,6 +70,10 @@ public static class RecoveryDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop)) return null;
         if (standby.Recovery.FixedTimeline is { IsKnown: true } former && former != latest.Timeline)
             return Stop($"recovery_target_timeline is fixed at {former}");
+        // PostgreSQL may have made an abandoned timeline its target, and then never accepts the recorded one.
+        if (standby.Recovery.FixedTimeline != latest.Timeline && view.Observed.Directory.FollowMark?.IsFor(latest) != true
+            && TimelineRules.SkipsAfter(view.State, standby.Timeline))
+            return Stop($"the cluster has skipped a timeline number after timeline {standby.Timeline}");
         return standby is { IsStreaming: true, Recovery.HasStrayHistory: true } && standby.Timeline == TimelineRules.Recorded(view.State)
             && !view.State.Settings.Pause
                 ? SyncDecisions.LeaveSetFirst(view, Stop("pg_wal has the history file of a timeline that the cluster did not record"))

@@ -197,7 +197,7 @@ internal static class ReplicaDecisions
         if (standby.Timeline > latest.Timeline)
             return RepairDecisions.Diverged(view, led, $"this member's timeline {standby.Timeline} is newer than the leader's timeline {latest.Timeline}");
         Lsn reached = standby.ReachedLsn;
-        if (standby.Timeline < latest.Timeline && WalOrigin.WhereLeft(view.State, standby.Timeline) is { } fork && reached > fork)
+        if (standby.Timeline < latest.Timeline && view.State.SwitchPointOf(standby.Timeline) is { } fork && reached > fork)
             return RepairDecisions.Diverged(view, led, $"this member has diverged: the cluster left timeline {standby.Timeline} at {fork}, but the local WAL continues to {reached}");
         if (RestoreRules.IsAbandoned(view.State, standby.Timeline))
             return RepairDecisions.Diverged(view, led, $"timeline {standby.Timeline} is not in the history of the leader's timeline {latest.Timeline}");

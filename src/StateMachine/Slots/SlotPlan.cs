@@ -129,7 +129,7 @@ public static class SlotPlan
         Lsn reached = ResumesAt(member.Report.ReachedLsn, member.Report.ReplayLsn);
         if (state.LatestPromotion is { } latest && member.Report.Timeline < latest.Timeline && reached.IsValid)
         {
-            if (WalOrigin.WhereLeft(state, member.Report.Timeline) is not { IsValid: true } left) return null;
+            if (state.SwitchPointOf(member.Report.Timeline) is not { IsValid: true } left) return null;
             if (reached > left) reached = left;
         }
         // A timeline that was made at another site is here before the log hears of it.

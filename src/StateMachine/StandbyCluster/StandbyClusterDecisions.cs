@@ -69,7 +69,7 @@ internal static class StandbyClusterDecisions
         TimelineId latest = state.LatestPromotion!.Timeline;
         if (timeline > latest && WasGivenUp(state, timeline)) return $"the standby leader was rewound from timeline {timeline} to {latest}";
         if (timeline >= latest) return null;
-        if (WalOrigin.WhereLeft(state, timeline) is { } fork)
+        if (state.SwitchPointOf(timeline) is { } fork)
             return (mayEndThere ? reached > fork : reached >= fork) ? $"this member has diverged: the cluster left timeline {timeline} at {fork}, but the local WAL continues to {reached}" : null;
         // The oldest may have been dropped from the history.
         return state.History.Any(entry => entry.Timeline < timeline)

@@ -166,6 +166,10 @@ public sealed record LeaderElected(VacancyId Vacancy, NodeName Winner, Epoch Epo
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Lsn? ForkLsn { get; init; }
 
+    /// <summary>The last recorded timeline, if the winner lacks it. <see cref="ForkLsn"/> is then the end of the common WAL. Left out otherwise.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public TimelineId? AbandonedTimeline { get; init; }
+
     /// <summary>The candidate from which the winner tries to fetch more WAL before its promotion. Left out if there is none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public NodeName? WalSource { get; init; }

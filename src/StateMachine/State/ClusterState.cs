@@ -146,6 +146,23 @@ public sealed record ClusterState
         return false;
     }
 
+    /// <summary>Where the cluster's history left a timeline; null if the Raft log does not know.</summary>
+    public Lsn? SwitchPointOf(TimelineId timeline)
+    {
+        foreach (Promotion promotion in Lineage)
+            if (promotion.ParentTimeline == timeline) return promotion.ForkLsn;
+        foreach (HistoryEntry entry in History)
+            if (entry.Timeline == timeline) return entry.SwitchLsn;
+        return null;
+    }
+
+    /// <summary>The last primary, while an operator has to choose between its restored data and the other members' data; otherwise null.</summary>
+    [JsonIgnore]
+    public Member? Restored =>
+        Leadership is not Elected && LatestPromotion is { } latest && Members.GetValueOrDefault(latest.Node) is { IsRestored: true } member
+            ? member
+            : null;
+
     /// <summary>Whether the running operation keeps clients and synchronous commits away from a replica.</summary>
     public bool IsDrained(NodeName node) => Operation?.Step is { Drains: true } step && step.Node == node && Leader != node;
 

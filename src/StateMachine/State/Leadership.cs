@@ -137,6 +137,12 @@ public sealed record LeaderLease(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public RunningLease? Former { get; init; }
 
+    /// <summary>
+    /// The timeline of a winner that lacks the last recorded promotion, until its own promotion is recorded. Null otherwise, and left out of snapshots then.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public TimelineId? SupersedingTimeline { get; init; }
+
     /// <summary>Log index of the last sign of life of the holder: pledges that name an earlier one do not count.</summary>
     [JsonIgnore] public long LastSignIndex => Math.Max(LastRenewalIndex, WithdrawnIndex);
 }

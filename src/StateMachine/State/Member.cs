@@ -46,6 +46,10 @@ public sealed record Member(NodeName Name, MemberPresence Presence, MemberReport
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Incarnation? PromotedByHand { get; init; }
 
+    /// <summary>Whether it has reported <see cref="ProblemCodes.Restored"/>. Left out of snapshots where it is not so, as above.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsRestored { get; init; }
+
     /// <summary>The incarnation that it replaces while it has the turn to be re-cloned; null otherwise, and left out of snapshots then, as above.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Incarnation? Reclones { get; init; }

@@ -78,6 +78,9 @@ public static class ProblemCodes
     /// <summary>A required watchdog cannot be used.</summary>
     public const string Watchdog = "watchdog.unusable";
 
+    /// <summary>The last primary's data was restored to an earlier point and promoted, and not by the agent.</summary>
+    public static string Restored => NodeRule.DataRestored.Id;
+
     /// <summary>The upstream has removed WAL that the replica needs, whether or not the replica accepts connections yet.</summary>
     public static string WalRemoved => NodeRule.FollowWalRemoved.Id;
 

@@ -29,6 +29,8 @@ public readonly record struct VerdictRule(string Id)
 
     /// <summary>Its data has less WAL than it had before.</summary>
     public static readonly VerdictRule Reverted = new("election.reverted");
+    /// <summary>The last primary was restored by hand, and an operator has to name the next primary.</summary>
+    public static readonly VerdictRule Restored = new("election.restored");
     /// <summary>Too few of the synchronous set answered without being ahead of it.</summary>
     public static readonly VerdictRule NoQuorum = new("election.no-quorum");
     /// <summary>Its WAL does not grow out of the cluster's.</summary>

@@ -175,7 +175,7 @@ public sealed class RevertedDataTests(SharedCluster shared) : IClassFixture<Shar
         foreach (TestNode node in cluster.Nodes) node.Crash();
         foreach (NodeSnapshot snapshot in snapshots) await snapshot.RestoreDataAsync();
         cluster.StartAll();
-        await cluster.LeaderlessAsync("patroni-raft remove");
+        await cluster.LeaderlessAsync([.. cluster.DataNodes.Select(static node => $"failover --candidate {node.Name} --accept-data-loss")]);
 
         await using (PseudoTerminal remove = PseudoTerminal.Start(cluster.Root, new Dictionary<string, string>(),
             "remove", TestCluster.Scope, "-c", cluster.File, "-d", string.Join(',', cluster.Nodes.Select(static node => node.ApiUrl))))

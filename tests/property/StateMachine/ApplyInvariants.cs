@@ -272,7 +272,10 @@ public sealed class ApplyInvariants
         };
         if (narrowed is { } only) Assert.Equal(only, winner.Node);
         if (before is { IsStandbyCluster: false, LatestPromotion: { } promotion })
-            Assert.True(Contains(winner, promotion), $"{winner} does not contain {promotion}");
+        {
+            Assert.Equal(Contains(winner, promotion) ? null : winner.Timeline, lease.SupersedingTimeline);
+            Assert.True(Contains(winner, promotion) || MaySupersede(before, envelope.Command, winner), $"{winner} does not contain {promotion}");
+        }
         if (before.Sync.Leader is not null) CheckSynchronous(before, envelope.Command, winner, result.State.Sync);
         // Who wins outside of the topology does so because an operator removed all of it, and its PostgreSQL is surely stopped.
         if (!before.FailsafeTopology.IsEmpty && !before.FailsafeTopology.ContainsKey(winner.Node))
@@ -280,6 +283,17 @@ public sealed class ApplyInvariants
             Assert.True(envelope.Command is RemovePeer gone && (gone.Stopped is not null || vacancy.IsReleased), $"{winner} is outside of the topology");
             Assert.DoesNotContain(before.FailsafeTopology.Keys, result.State.Peers.ContainsKey);
         }
+    }
+
+    /// <summary>A winner may lack the last promotion with an operator's consent, or within the lag limit of asynchronous replication.</summary>
+    private static bool MaySupersede(ClusterState before, Command command, Stand winner)
+    {
+        bool isAccepted = command is RequestHandover request
+            ? request.AcceptsDataLoss && request.Candidate == winner.Node
+            : before.Handover is { AcceptsDataLoss: true } pending && pending.Candidate == winner.Node;
+        return before.FeatureLevel >= FeatureLevels.WayOutLevel && (isAccepted
+            || (before is { Sync.Leader: null, Settings.CheckTimeline: false } && winner.Timeline < before.LatestPromotion!.Timeline
+                && Lsn.Lag(winner.EndOfWal, before.Vacancy!.LastLeaderLsn) <= before.Settings.MaximumLagOnFailover));
     }
 
     /// <summary>
@@ -323,6 +337,7 @@ public sealed class ApplyInvariants
         if (before.IsStandbyCluster || after.Lineage.Length <= before.Lineage.Length || before.LatestPromotion is not { } latest) return;
         Promotion next = after.LatestPromotion!;
         Assert.True(next.Epoch > latest.Epoch || (next.Epoch == latest.Epoch && next.Timeline > latest.Timeline));
-        Assert.True(next.ParentTimeline >= latest.Timeline || (next.Timeline == latest.Timeline && next.Node == latest.Node));
+        Assert.True(next.ParentTimeline >= latest.Timeline || (next.Timeline == latest.Timeline && next.Node == latest.Node)
+            || (before.Lease!.SupersedingTimeline is not null && next.Timeline > latest.Timeline));
     }
 }

@@ -293,6 +293,8 @@ public sealed class ScriptPlayer
     private ReportPromoted Promoted()
     {
         uint latest = State.LatestPromotion?.Timeline.Value ?? 0;
+        if (State.Lease?.SupersedingTimeline is { } own && AnyLsn is var fork)
+            return new(AnyEpoch, Holder, new(Math.Max(latest, own.Value) + 1), own, fork) { History = [new(own, fork)] };
         return Rarely
             ? new(AnyEpoch, Holder, new(Pick(4)), new(Pick(4)), AnyLsn)
             : new(AnyEpoch, Holder, new(latest + 1), new(latest), latest == 0 ? default : AnyLsn);

@@ -43,9 +43,10 @@ public sealed class ConfigEndpointTests
         Assert.Equal(200, status);
         Assert.False(fitting.Headers.Contains("Raft-Note"));
         (_, string text, HttpResponseMessage other) = await api.SendForHeadersAsync("PATCH", "/config",
-            """{"check_timeline":false,"postgresql":{"parameters":{"port":7}}}""");
-        Assert.DoesNotContain("effect", text);
-        Assert.Equal(["check_timeline", "postgresql.parameters.port"], other.Headers.GetValues("Raft-Note").Select(note => note.Split(' ')[0]));
+            """{"postgresql":{"parameters":{"port":7},"recovery_conf":{"recovery_target_timeline":"1"}}}""");
+        Assert.DoesNotContain("ignored", text);
+        Assert.Equal(["postgresql.parameters.port", "postgresql.recovery_conf.recovery_target_timeline"],
+            other.Headers.GetValues("Raft-Note").Select(note => note.Split(' ')[0]).Order());
     }
 
     /// <summary>The answer to a mode that is turned off in the middle of an outage, to end it.</summary>

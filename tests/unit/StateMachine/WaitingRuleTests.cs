@@ -29,7 +29,7 @@ public sealed partial class WaitingRuleTests
     /// <summary>Only a repair ends these safely. They are a member problem from the first turn on.</summary>
     private static readonly string[] NeedRepair =
     [
-        "data.configuration", "data.taken", "data.unusable", "demotion.archive", "follow.no-archive",
+        "data.configuration", "data.restored", "data.taken", "data.unusable", "demotion.archive", "follow.no-archive",
         "follow.start-overdue", "follow.unrecorded", "follow.unresponsive", "follow.wal-removed", "init.nofailover",
         "leader.unresponsive", "pause.diverged", "pause.low-limits", "pause.parallel-primary", "pause.writable-standby",
         "quorum.lost", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",

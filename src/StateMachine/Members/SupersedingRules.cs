@@ -1,0 +1,69 @@
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>
+/// Judges a candidate that lacks the last recorded promotion, as after the loss of a primary that no standby had followed yet.
+/// Its promotion supersedes the recorded one: it takes a higher timeline number, and the lost timeline is abandoned.
+/// </summary>
+internal static class SupersedingRules
+{
+    /// <summary>Whether the election of this candidate would abandon the last recorded timeline.</summary>
+    public static bool Applies(ClusterState state, Stand stand) =>
+        state.FeatureLevel >= FeatureLevels.WayOutLevel && Fitness.OffLineage(state, stand.Timeline, stand.History) is not null;
+
+    /// <summary>Why the candidate's timeline rules it out, or null.</summary>
+    public static (VerdictRule Rule, Grounds Why)? Refusal(ClusterState state, Vacancy vacancy, Stand stand)
+    {
+        (VerdictRule, Grounds)? missing = Fitness.OffLineage(state, stand.Timeline, stand.History);
+        if (missing is null || state.FeatureLevel < FeatureLevels.WayOutLevel) return missing;
+        if (Fitness.AcceptsDataLoss(state, stand.Node)) return null;
+        if (!IsAutomatic(state) || !IsOnAncestor(state, stand)) return missing;
+        long lag = Lsn.Lag(CommonEnd(state, stand), vacancy.LastLeaderLsn), limit = state.Settings.MaximumLagOnFailover;
+        if (lag > limit) return (VerdictRule.Lag, Why.TooFarBehind.Of(lag, vacancy.LastLeaderLsn, limit));
+        return state.Members.Values.FirstOrDefault(member => MayHaveNewerTimeline(state, vacancy, member, stand)) is { } awaited
+            ? (VerdictRule.Lineage, Why.NewerTimelineAwaited.Of(awaited.Name))
+            : null;
+    }
+
+    /// <summary>Whether the settings permit such an election without an operator.</summary>
+    public static bool IsAutomatic(ClusterState state) =>
+        state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Sync.Leader: null, Following: null, LatestPromotion: { ForkLsn.IsValid: true } latest }
+        && state.Settings is { CheckTimeline: false, SynchronousMode: SynchronousMode.Off } && latest.Epoch.Generation == state.Generation;
+
+    /// <summary>The end of the WAL that the candidate has in common with the cluster's recorded history; invalid if none is known.</summary>
+    public static Lsn CommonEnd(ClusterState state, Stand stand)
+    {
+        Lsn common = default;
+        foreach (TimelineFork end in stand.History.Add(new(stand.Timeline, stand.EndOfWal)))
+        {
+            if (end.Timeline == state.LatestPromotion?.Timeline) return end.SwitchLsn;
+            if (state.SwitchPointOf(end.Timeline) is not { } left)
+            {
+                // The recorded history may begin later than the candidate's.
+                if (common.IsValid) break;
+                continue;
+            }
+            common = left < end.SwitchLsn ? left : end.SwitchLsn;
+            if (left != end.SwitchLsn) break;
+        }
+        return common;
+    }
+
+    /// <summary>
+    /// A former primary may have WAL beyond the switch point. Any other member with such WAL may have the very changes that a
+    /// point-in-time recovery removed, so only an operator can elect it.
+    /// </summary>
+    private static bool IsOnAncestor(ClusterState state, Stand stand) =>
+        stand.Timeline < state.LatestPromotion!.Timeline && state.SwitchPointOf(stand.Timeline) is { } left
+        && stand.History.All(fork => (state.SwitchPointOf(fork.Timeline) ?? fork.SwitchLsn) == fork.SwitchLsn)
+        && (stand.EndOfWal <= left || state.Lineage.LastOrDefault(promotion => promotion.Timeline == stand.Timeline)?.Node == stand.Node);
+
+    private static bool MayHaveNewerTimeline(ClusterState state, Vacancy vacancy, Member member, Stand stand) =>
+        member is { Presence: MemberPresence.Alive, Fence: null } && !state.IsNonVoter(member.Name)
+        && !vacancy.Stands.ContainsKey(member.Name) && !vacancy.Declines.ContainsKey(member.Name)
+        && (member.Name == state.LatestPromotion!.Node || member.Report.Timeline > stand.Timeline);
+}

@@ -1,0 +1,120 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Narrative;
+
+/// <summary>The commands with which an operator ends a wait of the cluster.</summary>
+[JsonConverter(typeof(JsonStringEnumConverter<NextStepKind>))]
+public enum NextStepKind
+{
+    /// <summary><c>failover --candidate</c>.</summary>
+    Failover,
+    /// <summary><c>failover --candidate</c> with <c>--accept-data-loss</c>.</summary>
+    FailoverWithDataLoss,
+    /// <summary><c>resume</c>.</summary>
+    Resume,
+    /// <summary><c>unfence</c>.</summary>
+    Unfence,
+}
+
+/// <summary>One command that leads to a primary.</summary>
+/// <param name="Kind">The kind of command.</param>
+/// <param name="Member">The member that the command names, or null.</param>
+/// <param name="Purpose">What the command achieves.</param>
+/// <param name="Loss">The data that the command gives up; empty if it gives up none.</param>
+public sealed record NextStep(NextStepKind Kind, NodeName? Member, string Purpose, string Loss)
+{
+    /// <summary>The command line.</summary>
+    public string Command => "patroni-raft " + Kind switch
+    {
+        NextStepKind.Failover => $"failover --candidate {Member}",
+        NextStepKind.FailoverWithDataLoss => $"failover --candidate {Member} --accept-data-loss",
+        NextStepKind.Resume => "resume",
+        _ => $"unfence {Member}",
+    };
+
+    /// <summary>The step as a sentence that ends with the command.</summary>
+    public string Describe() => $"to {Purpose}{(Loss.Length > 0 ? $" ({Loss})" : "")}, run: {Command}";
+}
+
+/// <summary>Finds the operator's next steps by putting each possible request to the rules of the election.</summary>
+public static class NextSteps
+{
+    /// <summary>The steps, with the smallest loss first. Empty unless the cluster waits for an operator.</summary>
+    public static ImmutableArray<NextStep> Of(ClusterState state)
+    {
+        if (state.Restored is null)
+        {
+            if (state.Vacancy is not { } vacancy) return [];
+            if (state.Settings.Pause) return [new(NextStepKind.Resume, null, "allow an automatic failover", "")];
+            if (!HasNoWinner(state, vacancy)) return [];
+        }
+        Member[] alive = [.. state.Members.Values.Where(static member => member.Presence == MemberPresence.Alive)];
+        return
+        [
+            .. alive.Where(static member => member.Fence is not null)
+                .Select(static member => new NextStep(NextStepKind.Unfence, member.Name, $"let {member.Name} become a candidate", "")),
+            .. alive.Select(member => CandidacyOf(state, member)).OrderBy(stand => stand.Node == state.Restored?.Name)
+                .ThenByDescending(stand => (Lsn)Lineages.SharedEnd(state, stand)).ThenByDescending(static stand => stand.FailoverPriority)
+                .Select(stand => FailoverTo(state, stand)).OfType<NextStep>(),
+        ];
+    }
+
+    /// <summary>Whether the election has ended without a winner, or has no member left to wait for.</summary>
+    internal static bool HasNoWinner(ClusterState state, Vacancy vacancy) =>
+        (vacancy.LastFruitlessIndex > 0 && vacancy.LastFruitlessIndex >= vacancy.LastAnswerIndex)
+        || (vacancy.Stands.IsEmpty && state.Peers.Values.All(peer => !NonVoterRules.TakesPartInElections(state, peer) || peer.Name == vacancy.FormerHolder
+            || vacancy.Declines.ContainsKey(peer.Name) || state.Members.GetValueOrDefault(peer.Name) is not { Presence: MemberPresence.Alive, Fence: null }));
+
+    /// <summary>A stopped member reports no position, so its high-water mark stands in.</summary>
+    private static Stand CandidacyOf(ClusterState state, Member member) => state.Vacancy?.Stands.GetValueOrDefault(member.Name)
+        ?? Takeover.CandidacyOf(state, member is { Report.State: not PostgresState.Running, HighWater.Position: var mark }
+            ? member with { Report = member.Report with { Timeline = mark.Timeline, ReceiveLsn = mark.Lsn.As<FlushEnd>() } }
+            : member);
+
+    private static NextStep? FailoverTo(ClusterState state, Stand stand)
+    {
+        NextStepKind? kind = Wins(state, stand, acceptsDataLoss: false) ? NextStepKind.Failover
+            : Wins(state, stand, acceptsDataLoss: true) ? NextStepKind.FailoverWithDataLoss
+            : null;
+        if (kind is null) return null;
+        if (state.Restored?.Name == stand.Node)
+            return new(kind.Value, stand.Node, "keep the restored data", "all commits after the restore point are lost, and the replicas are rewound");
+        string purpose = state.Restored is { } restored ? $"undo the restore and set the data of {restored.Name} aside" : $"promote {stand.Node}";
+        return new(kind.Value, stand.Node, purpose, LossOf(state, stand));
+    }
+
+    private static bool Wins(ClusterState state, Stand stand, bool acceptsDataLoss)
+    {
+        Member member = state.Members[stand.Node];
+        ClusterState asked = state with
+        { Handover = new(HandoverKind.Failover, null, stand.Node, null, null, long.MaxValue) { AcceptsDataLoss = acceptsDataLoss } };
+        if (Takeover.Judge(asked, member, TakeoverPurpose.ManualFailover).Obstacle(ObstacleKind.Reconnection) is not null) return false;
+        bool hasStood = state.Vacancy?.Stands.ContainsKey(stand.Node) == true;
+        if (!hasStood && state.Restored is null && !(acceptsDataLoss && DeclinesOnlyWithoutConsent(state, member))) return false;
+        Vacancy vacancy = Takeover.ExpectedVacancy(state);
+        // The request overrides the tag. A candidacy with priority 0 can also lack its guard, which the checks above have ruled out.
+        Stand candidacy = Fitness.IsLastResort(asked, stand.Node) ? stand with { FailoverPriority = 1 } : stand;
+        return ElectionRules.Judge(asked, vacancy with { Candidate = stand.Node, Stands = vacancy.Stands.SetItem(stand.Node, candidacy) }).Winner is not null;
+    }
+
+    private static bool DeclinesOnlyWithoutConsent(ClusterState state, Member member) =>
+        MemberTags.Of(member.Report).FailoverPriority <= 0 || member.Report.Timeline < state.LatestPromotion?.Timeline
+        || member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs);
+
+    private static string LossOf(ClusterState state, Stand stand)
+    {
+        long missing = Lsn.Lag(Lineages.SharedEnd(state, stand), state.Vacancy?.LastLeaderLsn ?? state.Lease?.KnownLsn ?? default);
+        var end = new WalPosition(stand.Timeline, stand.EndOfWal);
+        NodeName[] ahead = [.. state.Members.Values
+            .Where(member => member.Name != stand.Node && !member.IsRestored
+                && (state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } other ? new(other.Timeline, other.EndOfWal) : member.HighWater?.Position)
+                is { } reached && end.IsBefore(reached))
+            .Select(static member => member.Name)];
+        return (missing > 0 ? $"at least {missing} bytes of WAL are lost" : $"commits that {stand.Node} has not received are lost")
+            + (ahead.Length > 0 ? $", including the newer WAL on {EventSentences.Names(ahead)}" : "");
+    }
+}
