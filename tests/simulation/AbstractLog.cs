@@ -34,12 +34,18 @@ internal sealed class AbstractLog(World world)
     {
         get
         {
-            int connected = 0;
+            int connected = 0, voters = 0;
             foreach (SimNode node in world.Nodes)
+            {
+                if (!Votes(node)) continue;
+                voters++;
                 if (node.IsConnected) connected++;
-            return connected > world.Nodes.Count / 2;
+            }
+            return connected > voters / 2;
         }
     }
+
+    private bool Votes(SimNode node) => node.File.WantsVote || !State.IsNonVoter(node.Name);
 
     private bool CanCommit => Leader is { IsConnected: true } && HasQuorum;
 
@@ -76,7 +82,7 @@ internal sealed class AbstractLog(World world)
     {
         electAt = -1;
         if (!HasQuorum) return;
-        SimNode[] able = [.. world.Nodes.Where(static node => node.IsConnected)];
+        SimNode[] able = [.. world.Nodes.Where(node => node.IsConnected && Votes(node))];
         Leader = world.Rng.Pick(able);
         Leader.Log.BelievesToLead = true;
         nextIndex++;

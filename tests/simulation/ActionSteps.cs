@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -22,7 +23,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         InitializeAction => Initialize(),
         StartPrimaryAction => Start(true, null, null),
         StartStandbyAction start => Start(false, start.Upstream, start.Mark),
-        PromoteAction promote => Promote(promote.Epoch),
+        PromoteAction promote => Promote(promote.Epoch, promote.Skips),
         FollowAction follow => Follow(follow.Upstream, follow.Mark),
         ReconfigureAction change => Reconfigure(change),
         StopAction => Stop(),
@@ -90,6 +91,8 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         if (!asPrimary) Pg.Archiver.Collect();
         Pg.Restorer.Start(limits.Archive == ArchiveUse.Never || (limits.Archive == ArchiveUse.IfFast && world.Archive.LongestRestoreMs > limits.HistoryMs));
         Pg.Launch(asPrimary, upstream);
+        if (!asPrimary && Pg.Data() is PresentData data)
+            Pg.FixedTimeline = TimelineRules.OwnTarget(node.State, node.Name, new(data.Timeline, data.ControlLsn)) ?? default;
         int life = Pg.Life;
         long patience = world.Now + limits.StartMs;
         while (true)
@@ -105,7 +108,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         }
     }
 
-    private IEnumerable<int> Promote(Epoch epoch)
+    private IEnumerable<int> Promote(Epoch epoch, SkippedTimelines? skips)
     {
         yield return Ms(2, 30);
         foreach (int pause in AwaitGuard()) yield return pause;
@@ -124,6 +127,9 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
             Fail("pre_promote failed");
             yield break;
         }
+        if (skips is not null && Pg.Life == life && Pg.FixedTimeline != Pg.Wal.Timeline)
+            throw new InvariantViolation("e", $"{node.Name} is promoted while PostgreSQL may target the abandoned timeline {skips.Last}");
+        Pg.Reserved = skips?.Last ?? Pg.Reserved;
         Pg.Mark = new(epoch, Pg.Wal.Timeline);
         yield return Ms(2, 20);
         Pg.Awaited.Write(node.Core.State.Slots.FeedStandbys);

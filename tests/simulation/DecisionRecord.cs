@@ -1,40 +1,28 @@
-using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Node;
+using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Values;
-using Patroni.Raft.UnitTests.StateMachine;
 
 namespace Patroni.Raft.Simulation;
 
-/// <summary>
-/// What the cores of one run said, as a few numbers: when which node decided by which rule, and what it proposed and ordered. No sentence is a part of it, so
-/// that a change which only moves code or words leaves it as it is.
-/// </summary>
+/// <summary>Counts how often each decision rule fires in one run. A rule that decides several turns of a node in a row fires once.</summary>
 internal sealed class DecisionRecord
 {
-    private ulong hash = 14695981039346656037;
-    private int turns, proposals, effects;
+    private readonly Dictionary<NodeName, NodeRule> last = [];
+    private readonly Dictionary<string, int> counts = [];
 
-    public void Add(long nowMs, NodeName node, NodeOutput output)
+    /// <summary>The counts by rule id.</summary>
+    public IReadOnlyDictionary<string, int> Counts => counts;
+
+    public void Add(NodeName node, NodeOutput output)
     {
-        turns++;
-        proposals += output.Proposals.Length;
-        effects += output.Decided.Length;
-        Mix((ulong)nowMs);
-        Mix(node.Value);
-        Mix(output.Decision!.Rule);
-        foreach (Safeguard first in output.Safeguards)
-            Mix(first is TellLease tell ? (ulong)(tell.Lease?.DeadlineMs ?? -1) : first is SetArming { IsArmed: true } ? 1u : 0);
-        foreach (Proposal proposal in output.Proposals) Mix(proposal.Command.GetType().Name);
-        foreach (Effect effect in output.Decided) Mix(effect is RunAction run ? run.Action.GetType().Name : effect.GetType().Name);
+        NodeRule rule = output.Decision!.Rule;
+        if (last.GetValueOrDefault(node) == rule) return;
+        last[node] = rule;
+        counts[rule.Id] = counts.GetValueOrDefault(rule.Id) + 1;
     }
 
-    /// <summary>FNV-1a, by words.</summary>
-    private void Mix(ulong word) => hash = (hash ^ word) * 1099511628211;
-
-    private void Mix(string name)
-    {
-        foreach (char unit in name) Mix(unit);
-    }
-
-    public override string ToString() => $"{turns} {proposals} {effects} {hash:x16}";
+    /// <summary>One row for each rule: the number of runs that reached it, and how often it fired in all.</summary>
+    public static string Table(IEnumerable<IReadOnlyDictionary<string, int>> runs) => $"{"rule",-36} {"seeds",5} {"times",7}\n" + string.Concat(
+        runs.SelectMany(static run => run).GroupBy(static count => count.Key).OrderBy(static rule => rule.Key, StringComparer.Ordinal)
+            .Select(static rule => $"{rule.Key,-36} {rule.Count(),5} {rule.Sum(static count => count.Value),7}\n"));
 }

@@ -101,12 +101,7 @@ internal sealed partial class Nemesis
     {
         ClusterState state = world.Log.State;
         if (state.Vacancy?.Id != vacant.Id) vacant = (state.Vacancy?.Id ?? default, world.Now);
-        if (world.Data.IsDisturbed && state.Vacancy is { Stands.IsEmpty: false } vacancy && world.Now - vacant.SinceMs > 30_000)
-        {
-            NodeName candidate = world.Rng.Pick([.. vacancy.Stands.Keys]);
-            Say($"an operator accepts data loss and promotes {candidate}");
-            Any().Post(new RequestHandover(HandoverKind.Failover, null, candidate, null, null) { AcceptsDataLoss = true });
-        }
+        if (state.Restored is not null || (world.Data.IsDisturbed && state.Vacancy is not null && world.Now - vacant.SinceMs > 30_000)) TakeNextStep();
         foreach (SimNode node in world.Nodes)
         {
             if (node.HasRoom || node.LastDecision?.Rule != NodeRule.All["rejoin.no-source"] || node.Request != NodeRequest.None) continue;

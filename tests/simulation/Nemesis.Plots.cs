@@ -38,6 +38,7 @@ internal sealed partial class Nemesis
             case Plot.Ailments: Ail(); break;
             case Plot.Backups: RestoreStandby(); break;
             case Plot.BestCopy: EndangerData(); break;
+            case Plot.Features: DisturbFeatures(); break;
         }
     }
 
@@ -104,7 +105,7 @@ internal sealed partial class Nemesis
                 one.Wake();
                 if (world.Rng.Chance(0.5)) world.After(world.Rng.Between(0, 3000), () => { if (!over) Crash(primary); });
                 break;
-            case 4: Patch(world.Rng.Pick(SynchronousPatches)); break;
+            case 4: Patch(world.Rng.Pick(world.Options.Synchronous ? SynchronousPatches : Patches)); break;
             case 5: KillAgentAndServer(primary); break;
             case 6: Crash(primary); break;
             default:

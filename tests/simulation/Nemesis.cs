@@ -40,7 +40,8 @@ internal sealed partial class Nemesis(World world)
     {
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
-        if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades || world.Archive.IsOn)
+        if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
+            || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);
@@ -70,6 +71,11 @@ internal sealed partial class Nemesis(World world)
         if (world.Archive.IsOn)
         {
             ActSlowly();
+            return;
+        }
+        if (Plot == Plot.WaysOut)
+        {
+            LeaveNoCandidate();
             return;
         }
         // Liveness is judged with one fault in place and no others.
@@ -370,6 +376,7 @@ internal sealed partial class Nemesis(World world)
         over = true;
         away.Clear();
         world.CutLinks.Clear();
+        world.BrokenLink = null;
         if (world.Remote is { } remote) remote.IsCut = false;
         CalmLog();
         (world.LossRate, world.DuplicateRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0, 0);
@@ -391,7 +398,7 @@ internal sealed partial class Nemesis(World world)
         }
         Resume();
         if (world.Remote is not null) FollowAdvice();
-        if (Plot == Plot.BestCopy) ResolveKeptData();
+        if (Plot is Plot.BestCopy or Plot.WaysOut) ResolveKeptData();
     }
 
     private void Resume()

@@ -1,4 +1,6 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
@@ -15,7 +17,6 @@ internal sealed class NodeFile
     public NodeFile(World world, SimNode node)
     {
         this.node = node;
-        TagsJson = world.Options.Plot == Plot.Standbys ? """{"clonefrom":true}""" : "{}";
         Traits = new()
         {
             RestoresFromArchive = world.Archive.IsOn,
@@ -26,6 +27,31 @@ internal sealed class NodeFile
             RemoveDataOnRewindFailure = world.Rng.Chance(0.3),
             RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6) || world.Options.Mutation == Mutation.RecloneTurnIgnored,
         };
+        JsonObject tags = [];
+        if (world.Options.Plot == Plot.Standbys) tags["clonefrom"] = true;
+        if (world.Options.Plot == Plot.Features && node.HasPostgres) DrawFeatures(world, tags);
+        if (Traits.FailoverPriority != 1) tags["failover_priority"] = Traits.FailoverPriority;
+        TagsJson = tags.ToJsonString();
+    }
+
+    /// <summary>The value of <c>raft.voter</c>.</summary>
+    public bool WantsVote { get; private set; } = true;
+
+    /// <summary>The first two members can always lead and be synchronous, so that the cluster can become whole.</summary>
+    private void DrawFeatures(World world, JsonObject tags)
+    {
+        Rng rng = world.Rng;
+        tags[MemberTags.SiteKey] = rng.Pick(["east", "west"]);
+        tags["sync_priority"] = rng.Between(1, 3);
+        Traits = Traits with { FailoverPriority = rng.Between(1, 3) };
+        if (world.Nodes.Count < 2) return;
+        WantsVote = rng.Chance(0.75);
+        if (!WantsVote || rng.Chance(0.25)) tags["nosync"] = true;
+        if (!WantsVote || rng.Chance(0.15)) Traits = Traits with { FailoverPriority = 0 };
+        if (rng.Chance(0.1)) Traits = Traits with { NoStream = true };
+        else if (rng.Chance(0.4)) Traits = Traits with { ReplicateFrom = new($"n{rng.Between(1, world.Options.DataNodes)}") };
+        if (Traits.NoStream) tags["nostream"] = true;
+        if (Traits.ReplicateFrom is { } upstream) tags["replicatefrom"] = upstream.Value;
     }
 
     public NodeTraits Traits { get; private set; }

@@ -224,6 +224,7 @@ internal sealed class Oracle(World world)
         foreach (EventRecord happened in entry.Result.Events)
         {
             if (happened.Event is LeaderElected elected) Elected(entry, elected);
+            if (happened.Event is LeaderPromoted promoted) world.Nemesis.Recorded(promoted.Promotion.Node);
             if (happened.Event is VacancyOpened { Reason: VacancyReason.StandbysDetached, FormerHolder: { } former }) Silenced(world.NodeOf(former)!);
         }
         CheckElectable(entry.Result.State);
@@ -282,6 +283,7 @@ internal sealed class Oracle(World world)
     private void Elected(LogEntry entry, LeaderElected elected)
     {
         Elections++;
+        if (entry.Before.IsNonVoter(elected.Winner)) throw new InvariantViolation("t", $"{elected.Winner} has no vote, and was elected");
         if (fenced.Contains(elected.Winner)) throw new InvariantViolation("t", $"{elected.Winner} is fenced, and was elected");
         if (elected.Epoch.CompareTo(newest) <= 0) throw new InvariantViolation("d", $"epoch {elected.Epoch} follows {newest}");
         newest = elected.Epoch;
@@ -302,7 +304,7 @@ internal sealed class Oracle(World world)
         if (entry.Before.Vacancy is not { } vacancy) return;
         CommandId id = StandOf(entry, vacancy, elected.Winner);
         SimNode winner = world.NodeOf(elected.Winner)!;
-        if (promotedTo is { } line && winner.Pg.HasData && !line.IsPartOf(winner.Pg.Wal))
+        if (promotedTo is { } line && winner.Pg.HasData && !line.IsPartOf(winner.Pg.Wal) && !MayAbandon(entry, vacancy, winner, line))
             throw new InvariantViolation("e", $"{winner.Name} won with {winner.Pg.Wal}, which lacks the recorded promotion to branch {line.Id}");
         if (!winner.Pg.HasData || !endAtStand.TryGetValue(id, out Wal end) || !end.IsPrefixOf(winner.Pg.Wal))
             throw new InvariantViolation("e", $"{winner.Name} won and no longer has what it stood with: now {winner.Pg.Wal}");
@@ -315,6 +317,12 @@ internal sealed class Oracle(World world)
                 throw new InvariantViolation("e", $"{winner.Name} won with {end}, and {other.Node} stood for as eligible with more: {its}");
         }
     }
+
+    /// <summary>(e): an operator accepts the loss, or the loss is within the limit of asynchronous replication.</summary>
+    private static bool MayAbandon(LogEntry entry, Vacancy vacancy, SimNode winner, Branch recorded) =>
+        entry.Before.Handover is { AcceptsDataLoss: true } || entry.Envelope.Command is RequestHandover { AcceptsDataLoss: true }
+        || (entry.Before is { Sync.Leader: null, Settings: { SynchronousMode: SynchronousMode.Off, CheckTimeline: false } settings }
+            && Lsn.Lag(winner.Pg.Wal.CommonWith(new(recorded, recorded.End)).End, vacancy.LastLeaderLsn) <= settings.MaximumLagOnFailover);
 
     /// <summary>The log was cut at its end: what only the lost entries said is not recorded.</summary>
     public void FormedAnew()
@@ -400,7 +408,7 @@ internal sealed class Oracle(World world)
         {
             if (!node.HasPostgres || node == leader) continue;
             if (!node.AgentUp) return $"the agent of {node.Name} is down";
-            if (StatesItsReason(node)) continue;
+            if (StatesItsReason(node) || (node.Traits.NoStream && node.LastDecision?.Rule == NodeRule.All["follow.no-archive"])) continue;
             if (node.Pg is not { State: Processes.Standby, IsStreaming: true })
                 return $"{node.Name} does not stream ({node.LastDecision?.Rule}: {node.LastDecision?.Reason})";
             if (node.LastDecision?.Rule != NodeRule.All["follow.steady"])
@@ -409,7 +417,8 @@ internal sealed class Oracle(World world)
             if (node.State.Lease?.Epoch != led.Lease.Epoch) return $"{node.Name} has not heard that {leader.Name} leads";
             CheckFollows(node, leader);
         }
-        return world.Nodes.Where(node => node.HasPostgres && node.AgentUp && !StatesItsReason(node)).Select(node => node.Pg.Slots.WhyNotWhole(state))
+        return world.Nodes.Where(node => node.HasPostgres && node.AgentUp && !StatesItsReason(node) && !node.Traits.NoStream)
+            .Select(node => node.Pg.Slots.WhyNotWhole(state))
             .FirstOrDefault(static trouble => trouble is not null);
     }
 
@@ -418,7 +427,8 @@ internal sealed class Oracle(World world)
     {
         if (!world.Options.Synchronous || state.Settings.SynchronousMode == SynchronousMode.Off) return null;
         SimNode leader = world.NodeOf(state.Leader!.Value)!;
-        int wanted = Math.Min(state.Settings.SynchronousNodeCount, world.Nodes.Count(leader.Pg.Serves));
+        int wanted = Math.Min(state.Settings.SynchronousNodeCount,
+            world.Nodes.Count(node => leader.Pg.Serves(node) && !node.File.TagsJson.Contains("nosync", StringComparison.Ordinal)));
         SyncNames names = leader.Pg.Sync.Names;
         SyncMemory memory = leader.Core.State.Sync;
         // The last standby waits for people, and commits wait for one, whatever it is called.

@@ -116,7 +116,7 @@ internal sealed class PgModel(World world, SimHost host)
         IsUnused = false;
         IsRuined = false;
         IsRestored = IsReverted = IsPromotedByHand = false;
-        received = null;
+        (received, Reserved) = (null, default);
         StandbySignal = true;
         Control = ControlState.InRecovery;
         CheckpointAt = Math.Max(0, wal.Length - 1);
@@ -184,6 +184,21 @@ internal sealed class PgModel(World world, SimHost host)
         };
     }
 
+    /// <summary>An operator recovers a backup of this node to a target, promotes it, and stops it cleanly.</summary>
+    public void RestoreAndPromote(Wal target, TimelineId timeline)
+    {
+        Branch branch = world.NewBranch(timeline, host.Name, target.Branch, target.Length);
+        branch.End += 2;
+        (Wal, Control, CheckpointAt, CheckpointTimeline) = (new(branch, branch.End), ControlState.ShutDown, branch.End - 1, timeline);
+        (MinRecovery, MinRecoveryTimeline, IsPromotedByHand, IsReverted, revertedIncarnation) = (0, default, true, true, Incarnation);
+    }
+
+    /// <summary>The only timeline that recovery follows until the next start; unknown for the latest.</summary>
+    public TimelineId FixedTimeline { get; set; }
+
+    /// <summary>The highest timeline number that the agent has reserved with history files.</summary>
+    public TimelineId Reserved { get; set; }
+
     public void PromoteByHand()
     {
         (IsLeftAlone, IsPromotedByHand) = (true, true);
@@ -226,6 +241,7 @@ internal sealed class PgModel(World world, SimHost host)
     public bool Launch(bool asPrimary, NodeName? upstream)
     {
         if (HasProcesses || !HasData) return false;
+        FixedTimeline = default;
         IsLeftAlone = false;
         IsUnused = false;
         StandbySignal = !asPrimary;
@@ -339,7 +355,7 @@ internal sealed class PgModel(World world, SimHost host)
         Replayed = Wal.Length;
         IsStreaming = false;
         StandbySignal = false;
-        BecomePrimary(Wal.Timeline.Next, "is promoted");
+        BecomePrimary((Reserved > Wal.Timeline ? Reserved : Wal.Timeline).Next, "is promoted");
         // An end-of-recovery record and no checkpoint: until there is one the control file's checkpoint is of the old timeline.
         Control = ControlState.InProduction;
         (MinRecovery, MinRecoveryTimeline) = (Wal.Length, Wal.Timeline);
@@ -472,8 +488,11 @@ internal sealed class PgModel(World world, SimHost host)
         return [];
     }
 
-    public ServerView Server(long localSinceMs) =>
-        world.Archive.IsOn && HasProcesses ? Answer(localSinceMs) with { Recovery = Restorer.View } : Answer(localSinceMs);
+    public ServerView Server(long localSinceMs)
+    {
+        ServerView server = world.Archive.IsOn && HasProcesses ? Answer(localSinceMs) with { Recovery = Restorer.View } : Answer(localSinceMs);
+        return FixedTimeline.IsKnown && server is StandbyServer ? server with { Recovery = server.Recovery with { FixedTimeline = FixedTimeline } } : server;
+    }
 
     private ServerView Answer(long localSinceMs)
     {

@@ -80,4 +80,11 @@ internal enum Plot
     Archives,
     /// <summary>Switchovers and restarts with a slow archive, long checkpoints and silent hooks, and without any fault.</summary>
     Slowness,
+    /// <summary>A new primary is lost before a standby follows it, or the primary is restored by hand. The operator follows <c>explain</c>.</summary>
+    WaysOut,
+    /// <summary>
+    /// Members have sites, priorities, <c>nosync</c>, <c>nostream</c>, <c>replicatefrom</c> or no vote, in combination. Replay lags, and single links between
+    /// two servers fail.
+    /// </summary>
+    Features,
 }

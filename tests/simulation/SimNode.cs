@@ -158,7 +158,7 @@ internal sealed class SimNode : SimHost
         NodeOutput output = Core.Decide(Broken.See(Core.See(seen)));
         Decision decision = output.Decision!;
         DataOracle.CheckBadRecord(this, output.View!);
-        world.Decisions.Add(world.Now, Name, output);
+        world.Decisions.Add(Name, output);
         if (HasPostgres && decision.Rule != LastDecision?.Rule) world.Trace.Add(world.Now, Name.Value, $"[{decision.Rule}] {decision.Reason}");
         if (HasPostgres) LastDecision = decision;
         isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);

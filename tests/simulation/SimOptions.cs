@@ -192,6 +192,17 @@ internal sealed record SimOptions
                 Synchronous = rng.Chance(0.5),
                 ChaosMs = 150_000,
             },
+            Plot.WaysOut => options with
+            {
+                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3""" + (rng.Chance(0.25) ? ""","check_timeline":true}""" : "}"),
+                DataNodes = rng.Between(2, 4),
+                Witnesses = 3,
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                Synchronous = rng.Chance(0.3),
+                ChaosMs = 130_000,
+            },
             Plot.CatchUp => options with
             {
                 BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3,"primary_start_timeout":20}""",
@@ -210,6 +221,14 @@ internal sealed record SimOptions
                 LeaderChurn = false,
                 MomentRate = 0,
                 Synchronous = rng.Chance(0.4) && plot != Plot.SiteOperations,
+            },
+            Plot.Features => options with
+            {
+                DataNodes = rng.Between(4, 5),
+                Witnesses = 1,
+                BootstrapConfigJson = rng.Pick(ShortTimings),
+                RaftTrouble = false,
+                Synchronous = rng.Chance(0.6),
             },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },

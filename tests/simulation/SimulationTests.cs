@@ -15,7 +15,6 @@ public sealed class SimulationTests(ITestOutputHelper output)
     private static ulong? Number(string name) =>
         ulong.TryParse(Environment.GetEnvironmentVariable(name), NumberStyles.None, CultureInfo.InvariantCulture, out ulong value) ? value : null;
 
-    private const ulong RecordedSeeds = 1000;
     private static readonly string? OnlyPlot = Environment.GetEnvironmentVariable("SIM_PLOT");
 
     /// <summary>One seed belongs to one plot; without its name it is a seed of no plot.</summary>
@@ -28,16 +27,16 @@ public sealed class SimulationTests(ITestOutputHelper output)
     {
         Plot plot = Enum.Parse<Plot>(plotName);
         ulong start = Number("SIM_SEED") ?? Number("SIM_START") ?? 1;
-        ulong count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? (plot == Plot.None ? RecordedSeeds : 100) : 1;
+        ulong recorded = plot == Plot.None ? 1000u : 100u, count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? recorded : 1;
         var watch = Stopwatch.StartNew();
         List<SimResult> failed = [];
-        string[] decided = new string[count];
+        var decided = new IReadOnlyDictionary<string, int>[count];
         long entries = 0, elections = 0, branches = 0, looks = 0, led = 0, paused = 0, failsafe = 0, thaws = 0, unwatched = 0, heldBack = 0, silences = 0;
         // Without a limit, the thread pool adds threads for as long as a long run lasts, and each holds a world.
         Parallel.For((long)start, (long)(start + count), new ParallelOptions { MaxDegreeOfParallelism = Environment.ProcessorCount }, seed =>
         {
             SimResult result = World.Run(SimOptions.Of((ulong)seed, plot: plot));
-            decided[(ulong)seed - start] = $"{seed} {result.Decisions}\n";
+            decided[(ulong)seed - start] = result.Decisions;
             Interlocked.Add(ref entries, result.Entries);
             Interlocked.Add(ref elections, result.Elections);
             Interlocked.Add(ref branches, result.Branches);
@@ -65,7 +64,6 @@ public sealed class SimulationTests(ITestOutputHelper output)
             output.WriteLine($"({kind.Key}) {kind.Count()}: {string.Join(' ', kind.Take(20).Select(static result => result.Options.Seed))}");
         foreach (SimResult result in failed.Take(30)) output.WriteLine($"seed {result.Options.Seed}: {result.Violation!.Message}");
         Assert.True(failed.Count == 0, failed.Count == 0 ? "" : $"{failed.Count} of {count} seeds failed, the first:\n{failed[0].Report}");
-        if ((plot, start, count) == (Plot.None, 1, RecordedSeeds))
-            RepositoryFiles.MustBe("tests/simulation/decisions.txt", $"seed turns proposals effects hash\n{string.Concat(decided)}");
+        if ((start, count) == (1, recorded)) RepositoryFiles.MustBe($"tests/simulation/rules/{plot}.txt", DecisionRecord.Table(decided));
     }
 }

@@ -202,7 +202,10 @@ internal sealed class SlotModel(World world, SimHost host)
             return $"{host.Name} has no copy of {uncopied}";
         if (slots.Keys.Except(others).Except(permanent).FirstOrDefault(name => !SlotOracle.IsPeoples(name, state.Settings)) is { } stranger)
             return $"{host.Name} keeps WAL for {stranger}, which is no other member";
-        if (others.FirstOrDefault(name => !slots.ContainsKey(name)) is { } missing) return $"{host.Name} has no slot for {missing}";
+        bool mayLead = state.Leader == host.Name || world.NodeOf(host.Name)!.Traits.FailoverPriority > 0;
+        bool NeedsSlot(SimNode other) => other != host && state.Members.ContainsKey(other.Name) && !other.Traits.NoStream
+            && (mayLead || other.Pg.Upstream == host.Name);
+        if (world.Nodes.Find(other => NeedsSlot(other) && !slots.ContainsKey(other.SlotName)) is { } missing) return $"{host.Name} has no slot for {missing.Name}";
         return slots.Values.FirstOrDefault(static slot => slot is { Active: false, Xmin: not null }) is { } held
             ? $"{host.Name} keeps vacuum waiting for {held.Name}, which does not stream from it"
             : null;

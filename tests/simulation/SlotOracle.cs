@@ -41,6 +41,10 @@ internal sealed class SlotOracle(World world)
         && node.State is { Leadership: Led { Lease.Holder: var leader }, Settings.Pause: false, FeatureLevel: >= FeatureLevels.SlotsLevel }
         && leader == world.Log.State.Leader && (leader == node.Name) == (node.Pg.State == Processes.Primary);
 
+    /// <summary>Like the primary, a cascading standby gives its consumer a ttl to reconnect.</summary>
+    private bool IsCascadeSlot(SimNode node, ReplicationSlot slot) =>
+        world.Nodes.Exists(other => other.SlotName == slot.Name && other.Traits.ReplicateFrom == node.Name);
+
     private void CheckKept(SimNode node, Dictionary<Complaint, long> lasting)
     {
         ClusterState state = node.State;
@@ -52,7 +56,7 @@ internal sealed class SlotOracle(World world)
             // What a replica needs for its copies of logical slots is kept for as long as its WAL.
             if (slot.Xmin is not null && !(state.Leader == node.Name && slot.CatalogXmin is not null))
                 Note(lasting, node, $"{node.Name} keeps vacuum waiting for {slot.Name}, which does not stream from it",
-                    turns + (state.Leader == node.Name ? settings.TtlMs : 0), node.Pg.Slots.UsedAt(slot.Name));
+                    turns + (state.Leader == node.Name || IsCascadeSlot(node, slot) ? settings.TtlMs : 0), node.Pg.Slots.UsedAt(slot.Name));
             bool isWanted = settings.PermanentSlots.Any(permanent => permanent.Name == slot.Name)
                 || world.Nodes.Exists(
                     other => other != node && other.SlotName == slot.Name && state.Members.TryGetValue(other.Name, out Member? member)

@@ -6,8 +6,8 @@ namespace Patroni.Raft.Simulation;
 
 /// <summary>How one run ended.</summary>
 internal sealed record SimResult(SimOptions Options, InvariantViolation? Violation, ulong TraceHash, int Entries, int Elections, int Branches, int Looks,
-    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences, string Decisions, string Report,
-    IReadOnlySet<string> Losses);
+    int LooksWithPrimary, int LooksPaused, int LooksFailsafe, int Thaws, int Unwatched, int HeldBack, int Silences,
+    IReadOnlyDictionary<string, int> Decisions, string Report, IReadOnlySet<string> Losses);
 
 /// <summary>One run: true time, an event queue, the nodes and everything between them. Single-threaded; no real time, no real randomness.</summary>
 internal sealed class World
@@ -107,7 +107,7 @@ internal sealed class World
         if (isTold && !options.Traced) return Run(options with { Traced = true });
         return new(options, violation, world.Trace.Hash, world.Log.Entries.Count, world.Oracle.Elections, world.branches, world.looks, world.looksWithPrimary,
             world.looksPaused, world.looksFailsafe, world.thaws, world.unwatched, world.heldBack, world.Oracle.Silences,
-            world.Decisions.ToString(), violation is null ? "" : world.Report(violation), world.Operations.Losses);
+            world.Decisions.Counts, violation is null ? "" : world.Report(violation), world.Operations.Losses);
     }
 
     private void Add(SimNode node)
@@ -211,7 +211,11 @@ internal sealed class World
     public long ApplyDelay(SimNode node) =>
         node == Log.Leader ? Rng.Between(0, 3) : Rng.Between(1, 12) + (Now < node.SlowApplyUntil ? Rng.Between(0, 4000) : 0);
 
-    public bool CanReach(SimHost from, SimHost to) => from.HostUp && to.HostUp && !from.HostIsFrozen && !to.HostIsFrozen && from.Group == to.Group;
+    public bool CanReach(SimHost from, SimHost to) => from.HostUp && to.HostUp && !from.HostIsFrozen && !to.HostIsFrozen && from.Group == to.Group
+        && BrokenLink != (from, to) && BrokenLink != (to, from);
+
+    /// <summary>Two hosts that cannot reach each other, although both reach the Raft leader and all other hosts.</summary>
+    public (SimHost, SimHost)? BrokenLink { get; set; }
 
     /// <summary>Links on which requests between the nodes' APIs are lost, in one direction.</summary>
     public HashSet<(SimNode From, SimNode To)> CutLinks { get; } = [];
