@@ -100,10 +100,7 @@ public sealed class ArchiveCall : IDisposable
     }
 
     /// <summary>Deletes the private directory.</summary>
-    public void Dispose()
-    {
-        if (Directory.Exists(directory)) Directory.Delete(directory, recursive: true);
-    }
+    public void Dispose() => LiveData.TryDelete(directory, settings.DataDir);
 
     private static byte[] HashOf(string path)
     {

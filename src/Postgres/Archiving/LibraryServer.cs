@@ -1,4 +1,5 @@
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Directories;
 
 namespace Patroni.Raft.Postgres.Archiving;
 
@@ -29,10 +30,7 @@ public static class LibraryServer
     private static readonly string[] EmptySettings = ["listen_addresses", "unix_socket_group", "primary_conninfo", "restore_command", "archive_cleanup_command"];
 
     /// <summary>Deletes the server's files.</summary>
-    public static void Delete(WalBacklog backlog)
-    {
-        if (Directory.Exists(ServerOf(backlog))) Directory.Delete(ServerOf(backlog), recursive: true);
-    }
+    public static void Delete(WalBacklog backlog, string dataDir) => LiveData.TryDelete(ServerOf(backlog), dataDir);
 
     internal static async Task<Dictionary<string, string>> EnvironmentAsync(
         PostgresSettings settings, string library, WalBacklog backlog, string source, int segmentBytes)

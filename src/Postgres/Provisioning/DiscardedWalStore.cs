@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -73,11 +74,11 @@ public sealed class DiscardedWalStore(PostgresSettings settings)
         DurableFile.Write(Path.Combine(directory, file), JsonSerializer.SerializeToUtf8Bytes(summary, DiscardedWalJson.Default.DiscardedWal),
             UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
-    private static void Remove(string directory, DiscardedWal? summary, FileInfo[] segments, string limit)
+    private void Remove(string directory, DiscardedWal? summary, FileInfo[] segments, string limit)
     {
         if (summary is null || IsReported(directory, summary))
         {
-            Directory.Delete(directory, recursive: true);
+            LiveData.TryDelete(directory, settings.DataDir);
             return;
         }
         // The files go first, because the disk may be full.

@@ -69,6 +69,14 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
             void IsOnlyCluster(TestNode node, int major) => Assert.Equal([Path.Combine(Config(node, major), "postgresql.conf")],
                 Directory.GetFiles(Path.Combine(node.Directory, "etc"), "postgresql.conf", SearchOption.AllDirectories));
 
+            // The agent cannot disable a second configuration of the old package until it may write to that directory.
+            string other = Directory.CreateDirectory(Path.Combine(first.Directory, "etc", "15", "other")).FullName;
+            File.WriteAllText(Path.Combine(other, "postgresql.conf"), $"data_directory = '{first.DataDirectory}'\n");
+            await Shell.MustAsync("chmod", ["555", other]);
+            Printed refused = await cluster.UpgradeAsync(null, "--to", "17", "--check");
+            await Shell.MustAsync("chmod", ["755", other]);
+            Assert.Contains($"{other}/postgresql.conf would still name", refused.Error);
+
             output.WriteLine((await cluster.UpgradeAsync(0, "--to", "17")).Output);
             IsOnlyCluster(first, 17);
             Assert.True(File.Exists(unused + ".unused/PG_VERSION") && !File.Exists(unused + ".unused/postmaster.pid"));
@@ -105,6 +113,8 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
         Directory.CreateDirectory(node.Directory);
         File.WriteAllText(authority, certificate.ExportCertificatePem());
         cluster.Document["postgresql"]!["authentication"]!["replication"]!["sslrootcert"] = authority;
+        string repaired = Path.Combine(cluster.Root, "repaired");
+        cluster.Section(node)["post_upgrade"] = $"sh -c 'echo \"bad arguments: $*\" >&2; test -e {repaired}' hook hush1 --key=hush2";
         cluster.Section(node)["pgpass"] = node.DataDirectory + ".agent/pgpass";
         cluster.WriteFile();
         await cluster.FormAndRunAsync(async () =>
@@ -131,6 +141,13 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
             await IncludeAsync("ca.crt");
             File.AppendAllText(node.DataDirectory + ".agent/pgpass", "");
             Assert.DoesNotContain("differs", (await cluster.UpgradeAsync(0, "--to", "17", "--no-reserve")).Output);
+
+            // The arguments of a failed hook can be secrets.
+            await Wait.UntilAsync("the hook to fail", async () => (await node.GetAsync("/patroni")).Body.Contains("bad arguments", StringComparison.Ordinal));
+            foreach (string route in new[] { "/patroni", "/cluster", "/state", "/events", "/explain", "/operations" })
+                Assert.DoesNotContain("hush", (await node.GetAsync(route)).Body);
+            File.WriteAllText(repaired, "");
+            await Wait.UntilAsync("the hook to succeed", async () => !(await node.GetAsync("/state")).Body.Contains("upgrade.hook", StringComparison.Ordinal));
             await cluster.UpgradeAsync(0, "finish");
             Assert.Empty(Directory.GetDirectories(Path.Combine(node.Directory, "15")));
             Assert.Equal(File.ReadAllText(authority), await node.SqlAsync("SELECT pg_read_file(current_setting('ssl_ca_file'))"));
