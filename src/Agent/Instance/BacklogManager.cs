@@ -186,7 +186,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         else if (latest.Due == 0) progressMs = nowMs;
         if (current is null && running.Count == 0)
         {
-            if (names.Count == 0) LibraryServer.Delete(backlog);
+            if (names.Count == 0) LibraryServer.Delete(backlog, instance.Settings.DataDir);
             // A file that the primary lacks can still be found in the archive.
             IEnumerable<string> sought = now.Writing is null ? [] : (missing & now.Verify).Ranges.Select(files => files.Name(now.SegmentBytes));
             current = nowMs < pausedUntilMs || (now.Defers && !awaitsRoom) ? null

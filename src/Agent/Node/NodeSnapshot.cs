@@ -105,7 +105,8 @@ public sealed record NodeSnapshot
     /// <summary>Whether this node is the primary with an unexpired lease and a recorded promotion: what <c>/primary</c> answers.</summary>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds at the request.</param>
     public bool IsPrimary(long nowMs) =>
-        HoldsLease(nowMs) && State.Leadership is Led && Report is { Role: PostgresRole.Primary, State: PostgresState.Running };
+        HoldsLease(nowMs) && State.Leadership is Led && Report is { Role: PostgresRole.Primary, State: PostgresState.Running }
+        && State.Restored is null;
 }
 
 /// <summary>How far the synchronous set is.</summary>

@@ -40,7 +40,9 @@ internal static class HandoverEndpoints
         if (!outcome.IsAccepted) return Refusal(outcome, plan.Command, state);
         if (plan.Command.ScheduledAtUnixMs is not null) return (202, "Switchover scheduled");
 
-        var result = new HandoverResult(outcome.Index, before.Leader == plan.Command.Candidate ? null : before.Lease, plan.Command.Candidate, plan.Action);
+        // A winner that waits for the archive keeps its epoch. A restored primary must be elected again.
+        bool keepsEpoch = before.Leadership is Elected && before.Leader == plan.Command.Candidate;
+        var result = new HandoverResult(outcome.Index, keepsEpoch ? null : before.Lease, plan.Command.Candidate, plan.Action);
         // Patroni polls twice max(10, loop_wait) times, once a second.
         int seconds = 2 * (int)Math.Max(10, state.Settings.LoopWaitMs / 1000);
         // A promise of failsafe mode, which nobody renews now, is waited for beyond that.

@@ -21,7 +21,7 @@ internal sealed record HandoverResult(long RequestIndex, LeaderLease? Before, No
         bool pending = state.Handover?.RequestIndex == RequestIndex;
         if (state.Leadership is Led { Lease: var lease } && (Before is null || lease.Epoch > Before.Epoch))
         {
-            if (lease.Holder == Before?.Holder) return (503, $"{Title} failed: {lease.Holder} was elected again{Reason(state)}");
+            if (lease.Holder == Before?.Holder && lease.Holder != Candidate) return (503, $"{Title} failed: {lease.Holder} was elected again{Reason(state)}");
             return Candidate is null || Candidate == lease.Holder
                 ? (200, $"Successfully {Verb} over to \"{lease.Holder}\"")
                 : (200, $"{Capital(Verb)} over to \"{lease.Holder}\" instead of \"{Candidate}\"");

@@ -67,7 +67,8 @@ public sealed class ForeignTimelines(PostgresSettings settings)
         {
             Store(recorded, TextOf(history.Ancestors));
         }
-        return recorded;
+        // A cascading standby may not reach the leader. It gets the history by streaming.
+        return own < recorded && !HasHistory(recorded) && RestoreCommand.Of(settings) is null ? null : recorded;
     }
 
     /// <summary>

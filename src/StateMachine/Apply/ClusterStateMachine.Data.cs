@@ -40,7 +40,7 @@ public static partial class ClusterStateMachine
         return hasCaughtUp ? new(flushed, report.Incarnation) : mark;
     }
 
-    /// <summary>An agent that has just started cannot judge its data yet, so only a report of complete or of removed data ends the state.</summary>
+    /// <summary>A new agent cannot judge its data yet, so only a promotion or a report of complete or removed data ends the state.</summary>
     private static bool IsRestoredAfter(ClusterState state, Member? before, MemberReport report)
     {
         if (state.FeatureLevel < FeatureLevels.WayOutLevel || before is null || state.LatestPromotion?.Node != before.Name) return false;
@@ -65,7 +65,6 @@ public static partial class ClusterStateMachine
         {
             HighWater = new(end, winner.Incarnation),
             PromotedByHand = null,
-            IsRestored = false,
             Report = member.Report with { IsReverted = false },
         });
         if (!context.State.IsStandbyCluster) AddPendingPromotion(context, new(winner.Node, end));
@@ -79,6 +78,7 @@ public static partial class ClusterStateMachine
     {
         foreach ((NodeName name, Member member) in context.State.Members)
         {
+            if (member.IsRestored) ChangeMember(context, name, static restored => restored with { IsRestored = false });
             if (member.HighWater?.Position.Timeline >= c.Timeline) ChangeMember(context, name, static other => other with { HighWater = null });
         }
         ChangeMember(context, c.Node, holder => holder with { HighWater = new(new(c.Timeline, c.ForkLsn), holder.Report.Incarnation) });

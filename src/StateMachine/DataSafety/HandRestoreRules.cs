@@ -52,6 +52,6 @@ internal static class HandRestoreRules
         : null;
 
     /// <summary>An election or <c>restore --accept</c> writes this mark before a promotion that the Raft log does not have yet.</summary>
-    private static bool IsPromotedByAgent(NodeObservation world, Promotion latest) =>
+    public static bool IsPromotedByAgent(NodeObservation world, Promotion latest) =>
         world.Directory.PromotionMark is { } mark && (mark.Epoch > latest.Epoch || (mark.Epoch == latest.Epoch && mark.TimelineBefore >= latest.Timeline));
 }

@@ -103,11 +103,18 @@ internal static class ElectionDecisions
     }
 
     /// <summary>A member on an earlier timeline would be promoted without the archived WAL of the later one.</summary>
-    private static Decision? AwaitArchivedTimeline(NodeView view, Vacancy vacancy) =>
-        view is { Traits.RestoresFromArchive: true, Server: StandbyServer { Upstream: null } or ServerStarting { Recovery.End: not null } }
-        && ArchivedWalRules.IsOnEarlierTimeline(view) && ArchivedWalRules.Need(view) != ArchiveNeed.None
-            ? DeclineOnce(view, vacancy, $"this member has not reached timeline {view.State.LatestPromotion!.Timeline}, and the WAL archive may have newer WAL")
-            : null;
+    private static Decision? AwaitArchivedTimeline(NodeView view, Vacancy vacancy)
+    {
+        if (view is not { Traits.RestoresFromArchive: true, Server: StandbyServer { Upstream: null } or ServerStarting { Recovery.End: not null } }
+            || !ArchivedWalRules.IsOnEarlierTimeline(view) || ArchivedWalRules.Need(view) == ArchiveNeed.None) return null;
+        TimelineId latest = view.State.LatestPromotion!.Timeline;
+        bool hasRestarted = view.Memory.Actions.Last is { Kind: ActionKind.Restart } last && last.Context == ActionContexts.ContextOf(view.State);
+        return view.Observed.Postgres.SegmentProbe is { IsFound: true } && view.Server.Recovery.FixedTimeline is { IsKnown: true } target
+            && target < latest && !hasRestarted
+            ? Decision.Do(NodeRule.FollowRecordedTimeline, $"restarting PostgreSQL to fetch timeline {latest} from the WAL archive",
+                new RunAction(new RestartAction(null, null)))
+            : DeclineOnce(view, vacancy, $"this member has not reached timeline {latest}, and the WAL archive may have newer WAL");
+    }
 
     private static Decision? YieldToNamedCandidate(NodeView view, Vacancy vacancy) =>
         YieldRules.StandsAside(view) ? Decision.Wait(NodeRule.ElectionYield, $"waiting for {vacancy.Candidate}, the candidate of the switchover") : null;
@@ -238,7 +245,8 @@ internal static class ElectionDecisions
         _ when view.Memory.Disks.IsTroubled => view.Memory.Disks.Reason,
         _ when TaggedPriority(view) <= 0 && !ClientRules.IsAsked(view) => "nofailover is set",
         _ when WalOrigin.IsOutsideLineage(view) => "this member's last promotion is not in the cluster's timeline history; the member must be re-cloned",
-        _ when WalOrigin.UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
+        // The marks in restored data are as old as the backup, and its timeline is new.
+        _ when view.State.Restored?.Name != view.Self && WalOrigin.UnknownOrigin(view) is { } unknown => $"{unknown}; the member must be re-cloned from a leader",
         _ when view.Memory.Replication.Replay.Reason is { } bad => $"{bad}; the member must be re-cloned from a leader",
         _ => ClientRules.IsAsked(view) ? null : FencingDecisions.WhyUnprotected(view),
     };

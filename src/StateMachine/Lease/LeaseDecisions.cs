@@ -32,10 +32,11 @@ internal static class LeaseDecisions
             return Decision.Wait(NodeRule.LeaderUnreadData, $"PostgreSQL keeps running, but the agent cannot inspect the data directory: {unread.Reason}");
         string reason = view.Data is UnusableData unusable ? unusable.Reason : "the leader has no usable data";
         // An operator may be in the middle of a restore.
-        if (view is { Server: ServerStopped, State: { Settings.Pause: true, Handover: null, Leadership: Led } })
+        if (view is { Server: ServerStopped, State: { Settings.Pause: true, Leadership: Led } } && view.State.Handover?.IsDue(view.UnixNowMs) != true)
             return Decision.Wait(NodeRule.PauseNoStart, $"{reason}; this member keeps the lease while the cluster is paused");
         return view.Server is ServerStopped
-            ? Release(view, lease, VacancyReason.StartFailed, reason)
+            // In a pause, only a named candidate stands.
+            ? Release(view, lease, VacancyReason.StartFailed, reason, view.State.Settings.Pause ? view.State.Handover?.Candidate : null)
             : Decision.Do(NodeRule.LeaderLostData, reason, new Fence());
     }
 

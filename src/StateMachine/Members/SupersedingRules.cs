@@ -54,13 +54,18 @@ internal static class SupersedingRules
     }
 
     /// <summary>
-    /// A former primary may have WAL beyond the switch point. Any other member with such WAL may have the very changes that a
-    /// point-in-time recovery removed, so only an operator can elect it.
+    /// A primary that a failover replaced may have WAL beyond the switch point. In any other member, such WAL may be the very changes
+    /// that a point-in-time recovery removed, so only an operator can elect it.
     /// </summary>
     private static bool IsOnAncestor(ClusterState state, Stand stand) =>
         stand.Timeline < state.LatestPromotion!.Timeline && state.SwitchPointOf(stand.Timeline) is { } left
         && stand.History.All(fork => (state.SwitchPointOf(fork.Timeline) ?? fork.SwitchLsn) == fork.SwitchLsn)
-        && (stand.EndOfWal <= left || state.Lineage.LastOrDefault(promotion => promotion.Timeline == stand.Timeline)?.Node == stand.Node);
+        && (stand.EndOfWal <= left || WasReplacedByFailover(state, stand));
+
+    /// <summary>A point-in-time recovery promotes the same member twice in a row.</summary>
+    private static bool WasReplacedByFailover(ClusterState state, Stand stand) =>
+        state.Lineage.LastOrDefault(promotion => promotion.Timeline == stand.Timeline)?.Node == stand.Node
+        && !state.Lineage.Zip(state.Lineage.Skip(1)).Any(pair => pair.Second.Timeline > stand.Timeline && pair.First.Node == pair.Second.Node);
 
     private static bool MayHaveNewerTimeline(ClusterState state, Vacancy vacancy, Member member, Stand stand) =>
         member is { Presence: MemberPresence.Alive, Fence: null } && !state.IsNonVoter(member.Name)

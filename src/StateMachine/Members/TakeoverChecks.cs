@@ -43,18 +43,20 @@ internal static class TakeoverChecks
         Fitness.IsWanted(state, member.Name) ? null : member.Maintenance?.After("the member was put into node maintenance");
 
     /// <summary>A standby whose start waits for the archive can continue once an operator has accepted the loss.</summary>
-    private static string? IsStopped(ClusterState state, Member member) => member.Report.State == PostgresState.Running || EndsRestore(state, member)
+    private static string? IsStopped(ClusterState state, Member member) => member.Report.State == PostgresState.Running || IsStartedByRequest(state, member)
         || (state.Leadership is not Led && Fitness.AcceptsDataLoss(state, member.Name)
             && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs))
             ? null
             : "PostgreSQL is not running";
 
     private static string? IsNoReplica(ClusterState state, Member member) =>
-        member.Report.Role != PostgresRole.Replica && !EndsRestore(state, member) ? "the member is not a replica yet" : null;
+        member.Report.Role != PostgresRole.Replica && !IsStartedByRequest(state, member) ? "the member is not a replica yet" : null;
 
-    /// <summary>After a restore by hand, the servers are usually stopped. The agent starts the chosen one for the election, also in a pause.</summary>
-    private static bool EndsRestore(ClusterState state, Member member) =>
-        state.Restored is not null && Fitness.IsWanted(state, member.Name) && member.Report.SystemIdentifier == state.SystemIdentifier;
+    /// <summary>A server can be stopped after a restore by hand, or because <c>nofailover</c> kept it out of the election. The request starts it.</summary>
+    private static bool IsStartedByRequest(ClusterState state, Member member) => member.Report.SystemIdentifier == state.SystemIdentifier
+        && (state.Restored is not null
+            ? Fitness.IsWanted(state, member.Name)
+            : Fitness.IsLastResort(state, member.Name) && MemberTags.Of(member.Report).FailoverPriority <= 0);
 
     private static string? IsNeverSynchronous(ClusterState state, Member member) =>
         state.Sync.Leader is not null && !IsSynchronous(state, member) && MemberTags.Of(member.Report) is { NoSync: true } or { NoStream: true }
@@ -70,7 +72,7 @@ internal static class TakeoverChecks
             ? $"the member is on timeline {own}, {(own < timeline ? "behind" : "ahead of")} the leader's timeline {timeline}"
             : Fitness.OffLineage(state, member.Report.Timeline, null)?.Why.Sentence;
 
-    private static bool IsJudgedByElection(ClusterState state, Member member) => EndsRestore(state, member)
+    private static bool IsJudgedByElection(ClusterState state, Member member) => IsStartedByRequest(state, member)
         || (state is { FeatureLevel: >= FeatureLevels.WayOutLevel, Vacancy: { } vacancy }
             && (vacancy.Stands.ContainsKey(member.Name) || Fitness.AcceptsDataLoss(state, member.Name)));
 

@@ -57,7 +57,8 @@ public static class NextSteps
         [
             .. alive.Where(static member => member.Fence is not null)
                 .Select(static member => new NextStep(NextStepKind.Unfence, member.Name, $"let {member.Name} become a candidate", "")),
-            .. alive.Select(member => CandidacyOf(state, member)).OrderBy(stand => stand.Node == state.Restored?.Name)
+            .. alive.Where(member => MayBeOffered(state, member)).Select(member => CandidacyOf(state, member))
+                .OrderBy(stand => stand.Node == state.Restored?.Name)
                 .ThenByDescending(stand => (Lsn)Lineages.SharedEnd(state, stand)).ThenByDescending(static stand => stand.FailoverPriority)
                 .Select(stand => FailoverTo(state, stand)).OfType<NextStep>(),
         ];
@@ -68,6 +69,11 @@ public static class NextSteps
         (vacancy.LastFruitlessIndex > 0 && vacancy.LastFruitlessIndex >= vacancy.LastAnswerIndex)
         || (vacancy.Stands.IsEmpty && state.Peers.Values.All(peer => !NonVoterRules.TakesPartInElections(state, peer) || peer.Name == vacancy.FormerHolder
             || vacancy.Declines.ContainsKey(peer.Name) || state.Members.GetValueOrDefault(peer.Name) is not { Presence: MemberPresence.Alive, Fence: null }));
+
+    /// <summary>A replica that was restored too cannot undo a restore. The position of a reverted member is known only while it runs.</summary>
+    private static bool MayBeOffered(ClusterState state, Member member) => state.Restored is { } restored
+        ? member.Name == restored.Name || !(member.Report.IsReverted || member.Report.Timeline > state.LatestPromotion!.Timeline)
+        : !member.Report.IsReverted || member.Report.State == PostgresState.Running || state.Vacancy!.Stands.ContainsKey(member.Name);
 
     /// <summary>A stopped member reports no position, so its high-water mark stands in.</summary>
     private static Stand CandidacyOf(ClusterState state, Member member) => state.Vacancy?.Stands.GetValueOrDefault(member.Name)

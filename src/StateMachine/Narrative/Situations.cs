@@ -40,7 +40,9 @@ public static class Situations
             foreach (Member member in state.Members.Values) AddProblems(member, reasons);
         ImmutableArray<NextStep> steps = NextSteps.Of(state);
         reasons.AddRange(steps.Select(static step => step.Describe()));
-        if (kind == SituationKind.NobodyEligible && steps.IsEmpty) AddLastResort(state, reasons);
+        // A member that has declined may decline again, for a reason that consent does not remove.
+        if (kind == SituationKind.NobodyEligible && state.Restored is null && steps.All(step => state.Vacancy!.Declines.ContainsKey(step.Member!.Value)))
+            AddLastResort(state, reasons);
         return new(kind, text, reasons.ToImmutable()) { Failover = failover, NextSteps = steps.IsEmpty ? null : steps };
     }
 

@@ -52,7 +52,7 @@ internal static class LeaderDecisions
             case PrimaryServer when HandRestoreRules.Problem(view.Observed) is { } restored:
                 return Decision.Wait(NodeRule.DataRestored, restored.Message);
             case PrimaryServer primary when primary.Timeline > led.Promotion.Timeline:
-                return PromotionDecisions.ReportPromotion(view, led.Lease, primary);
+                return RevertDecisions.AwaitStandbyMarks(view) ?? PromotionDecisions.ReportPromotion(view, led.Lease, primary);
             case PrimaryServer primary when !led.Checkpointed:
                 return primary.CheckpointTimeline == primary.Timeline
                     ? Decision.Do(NodeRule.LeaderReportCheckpointed, "the first checkpoint after the promotion is complete",

@@ -69,6 +69,16 @@ internal static class RevertDecisions
                 $"waiting up to {StandbyReportsMs / 1000} s for the WAL position of {unheard.First} before the primary is restarted in place")
             : null;
 
+    /// <summary>
+    /// While the agents were stopped, the standbys may have received WAL that a restore by hand has removed. A new agent therefore waits for their
+    /// positions before it records a timeline that it did not start.
+    /// </summary>
+    internal static Decision? AwaitStandbyMarks(NodeView view) =>
+        view.NowMs - view.Observed.Agent.StartedMs < view.State.Settings.TtlMs && view.State.Members.Count > 1
+        && !HandRestoreRules.IsPromotedByAgent(view.Observed, view.State.LatestPromotion!)
+            ? Decision.Wait(NodeRule.LeaderAwaitStandbys, "PostgreSQL is on a new timeline; waiting for the standbys' WAL positions before recording it")
+            : null;
+
     /// <summary>What the status says about a member that lacks WAL, whatever it is doing meanwhile.</summary>
     internal static string WhyNotElectable(NodeView view, WalPosition missing) => RevertRules.Describe(view, missing) + view.State switch
     {

@@ -66,14 +66,15 @@ public sealed class HandRestoreTests(SharedCluster shared) : IClassFixture<Share
         await cluster.PauseAsync(true);
         await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", primary.DataDirectory, "-w", "stop");
         await RestoreAsync(cluster, primary, backup, stops: false);
-        await Wait.UntilAsync("the restore to be found", async () =>
-            (await cluster.CommandAsync("explain")).Output.Contains($"failover --candidate {primary.Name} --accept-data-loss", StringComparison.Ordinal));
+        await Wait.UntilAsync("the restore to be found", async () => (await primary.GetAsync("/explain")).Json?["now"]?["next_steps"] is not null);
+        Assert.False(await primary.IsPrimaryAsync());
         Assert.Equal(0L, await cluster.DataNodes.First(node => node != primary).SqlAsync("SELECT count(*) FROM orders"));
 
         Printed kept = await cluster.CommandAsync("failover", "--candidate", primary.Name, "--accept-data-loss", "--force");
 
         Assert.Contains("keep the restored data", kept.Output, StringComparison.Ordinal);
-        await cluster.PauseAsync(false);
+        await Wait.UntilAsync("the end of the failover", primary.IsPrimaryAsync);
+        Assert.Equal(0, (await cluster.CommandAsync("resume")).ExitCode);
         await AssertRowsAsync(cluster, 100);
     });
 

@@ -42,6 +42,16 @@ public sealed class WayOutTests
         Assert.Equal(A, cluster.State.Leader);
     }
 
+    [Fact]
+    public void The_former_primary_does_not_undo_a_later_point_in_time_recovery()
+    {
+        cluster.Accept(new ReportPromoted(cluster.Lease.Epoch, B, new(3), new(1), new(Fork - 500)));
+        LosePrimary(Fork);
+        Answer("a", Fork);
+        Assert.Null(cluster.State.Leader);
+        FollowAdviceFor(A);
+    }
+
     [Theory]
     [InlineData("""{"check_timeline": true}""")]
     [InlineData("""{"synchronous_mode": true}""")]
@@ -98,14 +108,15 @@ public sealed class WayOutTests
     }
 
     [Theory]
-    [InlineData(null, "election.decline")]
-    [InlineData(true, "election.decline")]
-    [InlineData(false, "election.stand")]
-    public void A_standby_stands_only_if_the_archive_lacks_the_lost_timeline(bool? isArchived, string rule)
+    [InlineData(null, 0, "election.decline")]
+    [InlineData(true, 0, "election.decline")]
+    [InlineData(true, 1, "follow.recorded-timeline")]
+    [InlineData(false, 0, "election.stand")]
+    public void A_standby_stands_only_if_the_archive_lacks_the_lost_timeline(bool? isArchived, uint target, string rule)
     {
         const int SegmentBytes = 16 << 20;
         LosePrimary(Fork);
-        NodeView view = cluster.View(C, new StandbyServer(new(1), new(Fork), new(Fork), null, false, []));
+        NodeView view = cluster.View(C, new StandbyServer(new(1), new(Fork), new(Fork), null, false, []) { Recovery = new() { FixedTimeline = new(target) } });
         var probe = new ArchiveProbe(SegmentRange.Of(new(2), (long)Fork / SegmentBytes), view.NowMs) { EndedMs = view.NowMs, IsFound = isArchived };
         view = view.WithTraits(view.Traits with { RestoresFromArchive = true });
         view = view with { Observed = view.Observed with { Postgres = view.Observed.Postgres with { SegmentBytes = SegmentBytes, SegmentProbe = probe } } };
@@ -113,10 +124,12 @@ public sealed class WayOutTests
         Assert.Equal(rule, NodeDecisions.Decide(view).Rule.Id);
     }
 
-    [Fact]
-    public void Consent_overrides_nofailover_while_the_cluster_has_no_leader()
+    [Theory]
+    [InlineData(PostgresState.Running)]
+    [InlineData(PostgresState.Stopped)]
+    public void Consent_overrides_nofailover_while_the_cluster_has_no_leader(PostgresState state)
     {
-        cluster.Accept(new TouchMember(C, TestCluster.Report("c", 2) with { TagsJson = """{"nofailover": true}""" }));
+        cluster.Accept(new TouchMember(C, TestCluster.Report("c", 2) with { State = state, TagsJson = """{"nofailover": true}""" }));
         cluster.Silence("a");
         LosePrimary(Fork);
         cluster.Accept(cluster.Decline("c", "nofailover is set"));
@@ -156,14 +169,52 @@ public sealed class WayOutTests
     public void A_restore_holds_the_election_and_the_pause_across_a_restart_of_the_agent()
     {
         cluster.Accept(new PatchConfig("""{"pause": true}""", 0));
-        cluster.Accept(new TouchMember(B, TestCluster.Report("b", 3) with
-        { IsReverted = true, Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Restored, "restored")) }));
+        ReportRestore();
         cluster.Touch("b");
 
         cluster.Refuse(OutcomeCode.RequestConflict, new PatchConfig("""{"pause": null}""", 0));
         cluster.Refuse(OutcomeCode.RequestConflict, new ReplaceConfig("{}", 0));
         cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null) { AcceptsDataLoss = true });
     }
+
+    [Fact]
+    public void A_restore_that_the_operator_kept_still_holds_the_election_after_a_failed_promotion()
+    {
+        ReportRestore();
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("b", Fork + 200, timeline: 3) with { History = [TestCluster.Fork(1, Fork), TestCluster.Fork(2, Fork + 100)] });
+        cluster.Accept(new RequestHandover(HandoverKind.Failover, null, B, null, null) { AcceptsDataLoss = true });
+        Assert.Equal(B, cluster.State.Leader);
+
+        cluster.Expire();
+        cluster.Accept(cluster.Stand("c", Fork + 9000, timeline: 2) with { History = [TestCluster.Fork(1, Fork)] });
+        cluster.Close();
+
+        Assert.Equal(VerdictRule.Restored, cluster.VerdictOf("c").Rule);
+    }
+
+    [Fact]
+    public void A_replica_that_was_restored_too_is_not_offered_to_undo_the_restore()
+    {
+        ReportRestore();
+        cluster.Accept(new TouchMember(A, TestCluster.Report("a", 2) with { State = PostgresState.Stopped, IsReverted = true }));
+        cluster.Accept(new TouchMember(C, TestCluster.Report("c", 2)));
+
+        Assert.Equal([C, B], NextSteps.Of(cluster.State).Select(static step => step.Member!.Value));
+    }
+
+    [Fact]
+    public void A_new_agent_waits_for_the_standbys_before_it_records_a_timeline_that_it_did_not_start()
+    {
+        var primary = new PrimaryServer(new(3), new(Fork + 200), new(3), new(Fork + 150), [TestCluster.Fork(1, Fork), TestCluster.Fork(2, Fork + 100)]);
+        string RuleAt(long nowMs) => NodeDecisions.Decide(TestCluster.Holding(cluster.View(B, primary).WithNowMs(nowMs))).Rule.Id;
+
+        Assert.Equal("leader.await-standbys", RuleAt(1_000));
+        Assert.Equal("leader.report-promoted", RuleAt(10_000));
+    }
+
+    private void ReportRestore() => cluster.Accept(new TouchMember(B, TestCluster.Report("b", 3) with
+    { IsReverted = true, Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Restored, "restored")) }));
 
     private static TestCluster Promoted(TestCluster cluster)
     {
