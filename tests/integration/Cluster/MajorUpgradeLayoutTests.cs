@@ -113,8 +113,6 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
         Directory.CreateDirectory(node.Directory);
         File.WriteAllText(authority, certificate.ExportCertificatePem());
         cluster.Document["postgresql"]!["authentication"]!["replication"]!["sslrootcert"] = authority;
-        string repaired = Path.Combine(cluster.Root, "repaired");
-        cluster.Section(node)["post_upgrade"] = $"sh -c 'echo \"bad arguments: $*\" >&2; test -e {repaired}' hook hush1 --key=hush2";
         cluster.Section(node)["pgpass"] = node.DataDirectory + ".agent/pgpass";
         cluster.WriteFile();
         await cluster.FormAndRunAsync(async () =>
@@ -141,16 +139,34 @@ public sealed class MajorUpgradeLayoutTests(ITestOutputHelper output)
             await IncludeAsync("ca.crt");
             File.AppendAllText(node.DataDirectory + ".agent/pgpass", "");
             Assert.DoesNotContain("differs", (await cluster.UpgradeAsync(0, "--to", "17", "--no-reserve")).Output);
-
-            // The arguments of a failed hook can be secrets.
-            await Wait.UntilAsync("the hook to fail", async () => (await node.GetAsync("/patroni")).Body.Contains("bad arguments", StringComparison.Ordinal));
-            foreach (string route in new[] { "/patroni", "/cluster", "/state", "/events", "/explain", "/operations" })
-                Assert.DoesNotContain("hush", (await node.GetAsync(route)).Body);
-            File.WriteAllText(repaired, "");
-            await Wait.UntilAsync("the hook to succeed", async () => !(await node.GetAsync("/state")).Body.Contains("upgrade.hook", StringComparison.Ordinal));
             await cluster.UpgradeAsync(0, "finish");
             Assert.Empty(Directory.GetDirectories(Path.Combine(node.Directory, "15")));
             Assert.Equal(File.ReadAllText(authority), await node.SqlAsync("SELECT pg_read_file(current_setting('ssl_ca_file'))"));
+        });
+    }
+
+    [Fact]
+    public async Task A_failed_post_upgrade_is_repeated_and_its_arguments_stay_private()
+    {
+        await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm with { DataNodes = 1 }, 15, 17, "15/main");
+        TestNode node = cluster.Nodes[0];
+        string repaired = Path.Combine(cluster.Root, "repaired");
+        cluster.Section(node)["post_upgrade"] = $"sh -c 'echo \"bad arguments: $*\" >&2; test -e {repaired}' hook hush1 --key=hush2";
+        cluster.WriteFile();
+        await cluster.FormAndRunAsync(async () =>
+        {
+            async Task<bool> HookWaitsAsync() => (await node.GetAsync("/state")).Body.Contains("post_upgrade has succeeded", StringComparison.Ordinal);
+
+            Printed failed = await cluster.UpgradeAsync(1, "--to", "17", "--no-reserve");
+            Assert.Contains("'sh' failed", failed.Error);
+            Assert.DoesNotContain("hush", failed.Output + failed.Error);
+            await Wait.UntilAsync("the member to report the hook", HookWaitsAsync);
+            foreach (string route in new[] { "/patroni", "/cluster", "/state", "/events", "/explain", "/operations" })
+                Assert.DoesNotContain("hush", (await node.GetAsync(route)).Body);
+
+            File.WriteAllText(repaired, "");
+            await Wait.UntilAsync("the hook to succeed", async () => !await HookWaitsAsync());
+            await cluster.UpgradeAsync(0, "finish");
         });
     }
 }
