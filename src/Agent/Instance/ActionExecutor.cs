@@ -84,7 +84,7 @@ public sealed partial class ActionExecutor(
     private static readonly TimeSpan DetachLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan QueryLimit = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan SummarizerPause = TimeSpan.FromMilliseconds(250);
-    private volatile bool interrupts;
+    private volatile bool interrupts, exchangesData;
     private volatile bool keepsAccess;
     private volatile string stalled = "";
     private string secretsTold = "";
@@ -97,6 +97,9 @@ public sealed partial class ActionExecutor(
     /// promotion: whether PostgreSQL has the order.
     /// </summary>
     public bool Interrupts => interrupts;
+
+    /// <summary>Whether the latest action exchanges the data directory for a restored copy.</summary>
+    public bool ExchangesData => exchangesData;
 
     /// <summary>
     /// Whether PostgreSQL was started with the access rules of whoever ran it before, or with what it had at its last start, so that its files get what is
@@ -123,6 +126,7 @@ public sealed partial class ActionExecutor(
         string name = LogText.Of(action.Kind);
         LogBegin(name);
         interrupts = false;
+        exchangesData = action is RestartAction { TakesRestored: true };
         try
         {
             if (action is not StopAction && WhyNotOurs() is { } reason) return new(reason);

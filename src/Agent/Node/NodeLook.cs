@@ -156,6 +156,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 CopiedLeader = underWay?.CopiedLeader,
                 SourceUse = parts.Executor.SourceUse,
                 Interrupts = parts.Executor.Interrupts,
+                ExchangesData = parts.Executor.ExchangesData,
                 StartsNewCluster = startsNewCluster,
                 IsOutdated = isOutdated,
                 Preparation = parts.Stops.Latest,

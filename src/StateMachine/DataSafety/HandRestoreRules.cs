@@ -21,7 +21,7 @@ internal static class HandRestoreRules
     public static HandRestore? Find(NodeObservation world)
     {
         ClusterState state = world.State;
-        if (!world.StateIsCurrent || state is not { IsStandbyCluster: false, Leadership: Led or Vacant, LatestPromotion: { } latest }
+        if (!world.StateIsCurrent || world.MayMixData || state is not { IsStandbyCluster: false, Leadership: Led or Vacant, LatestPromotion: { } latest }
             || latest.Node != world.Self || latest.Epoch.Generation != state.Generation
             || world.Data is not PresentData data || data.SystemIdentifier != state.SystemIdentifier) return null;
         (TimelineId timeline, ImmutableArray<TimelineFork> history) = world.Server switch

@@ -13,6 +13,7 @@ public static class RevertRules
     public static WalPosition? Missing(NodeObservation world)
     {
         ClusterState state = world.State;
+        if (world.MayMixData) return null;
         if (HandRestoreRules.Find(world) is { } restore) return restore.Reached;
         // A standby cluster fetches missing WAL from its remote primary again. The check applies when the cluster is promoted.
         if (!world.StateIsCurrent || state.IsStandbyCluster || world.Data is not PresentData { WalEnd: { } end } data

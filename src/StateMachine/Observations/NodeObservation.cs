@@ -60,4 +60,7 @@ public sealed record NodeObservation : NodeInput
 
     /// <summary>Whether nothing may be begun by what <see cref="Server"/> and <see cref="Data"/> say.</summary>
     public bool IsBusy => Action.Running is not null || Action.IsOutdated;
+
+    /// <summary>Whether the observed files may come from two data directories, so that they prove neither a revert nor a restore.</summary>
+    public bool MayMixData => Action.ExchangesData && IsBusy;
 }

@@ -213,6 +213,23 @@ public sealed class WayOutTests
         Assert.Equal("leader.report-promoted", RuleAt(10_000));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_look_during_the_exchange_of_the_data_directory_proves_no_revert(bool hasEnded)
+    {
+        cluster.Accept(new TouchMember(B, TestCluster.Report("b", 2) with { Flushed = new(new(2), new(Fork + 500)) }));
+        // The files of the restored copy, without the promotion mark: the agent has already moved the previous directory back.
+        var copy = new PresentData(TestCluster.Data("b"), TestCluster.SystemIdentifier, new(3), false, true, new(Fork + 200))
+        { History = [TestCluster.Fork(1, Fork), TestCluster.Fork(2, Fork + 100)] };
+        NodeObservation world = cluster.View(B, data: copy).Observed;
+        NodeObservation during = world with { Action = new() { ExchangesData = true, Running = hasEnded ? null : ActionKind.Restart, IsOutdated = hasEnded } };
+
+        Assert.Null(RevertRules.Missing(during));
+        Assert.Null(HandRestoreRules.Problem(during));
+        Assert.NotNull(RevertRules.Missing(world with { Action = new() { ExchangesData = true } }));
+    }
+
     private void ReportRestore() => cluster.Accept(new TouchMember(B, TestCluster.Report("b", 3) with
     { IsReverted = true, Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Restored, "restored")) }));
 
