@@ -56,7 +56,7 @@ public sealed class AgentRestart
         if (state.Lease is not { Unbounded: false } lease || lease.Holder == voter.Self || voter.Raft.IsNonVoter) return null;
         return await new RaftOperations(voter.Raft, voter.Cluster, voter.Proposer).HaveOthersQuorumAsync(cancellation) ? null
             : $"the Raft group has no quorum without {voter.Self}, so {lease.Holder} could lose its lease. "
-                + "Start the missing voters, or run 'patroni-raft pause --wait' first";
+                + "Run 'patroni-raft pause --wait' first, or start any voter that is down";
     }
 
     private sealed record Request(long LimitMs, TaskCompletionSource<bool> Answer);

@@ -30,7 +30,9 @@ internal static class InspectionEndpoints
         NodeSnapshot snapshot = api.View.Snapshot;
         ClusterState state = snapshot.State;
         Task<IReadOnlyDictionary<string, string>> probes = ReachProbe.FailuresAsync((request.Probes ?? []).OfType<string>().Take(MostProbes), cancellation);
-        (ServerInventory? server, Finding[] findings) = request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, cancellation) : (null, []);
+        bool isReserve = state.Upgrade?.KeptReserve == snapshot.Self;
+        (ServerInventory? server, Finding[] findings) =
+            request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, cancellation) : (null, []);
         return new(
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
             [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, findings,
@@ -44,11 +46,11 @@ internal static class InspectionEndpoints
             ? new HostPort(report.Host, report.Port).ToString()
             : null);
 
-    private static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, CancellationToken cancellation)
+    private static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, bool isReserve, CancellationToken cancellation)
     {
         try
         {
-            return await Task.Run(() => CheckAsync(node, cancellation), cancellation).WaitAsync(CheckLimit, cancellation);
+            return await Task.Run(() => CheckAsync(node, isReserve, cancellation), cancellation).WaitAsync(CheckLimit, cancellation);
         }
         catch (TimeoutException)
         {
@@ -56,11 +58,12 @@ internal static class InspectionEndpoints
         }
     }
 
-    private static async Task<(ServerInventory?, Finding[])> CheckAsync(ILocalNode node, CancellationToken cancellation)
+    private static async Task<(ServerInventory?, Finding[])> CheckAsync(ILocalNode node, bool isReserve, CancellationToken cancellation)
     {
         List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration)];
         if (node.Postgres is not { } settings) return (null, [.. findings]);
         findings.AddRange(NodeChecklist.OfUnits(await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation)));
+        if (isReserve) return (null, [.. findings, new("postgres", Finding.Warning, "not checked, because the reserve of a major upgrade stays stopped")]);
         (ServerInventory? server, string? problem) = await ServerInventory.ReadAsync(settings, cancellation);
         if (server is null) return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {problem}")]);
         string programs = Path.GetDirectoryName(settings.Binary("postgres")) ?? "";

@@ -21,7 +21,8 @@ internal static class ClusterChecklist
         {
             string problems = string.Join("; ", ClusterView.Problems(member).Select(static problem => $"{problem.Message} [{problem.Code}]"));
             bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
-            string status = serves || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null } ? Warning : Failed;
+            bool isReserve = ClusterView.Problems(member).Any(static problem => problem.Code == "upgrade.reserve");
+            string status = serves || isReserve || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null } ? Warning : Failed;
             string? problem = problems.Length > 0 ? problems
                 : serves ? null
                 : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'";

@@ -55,7 +55,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         if (needsRestart || status.PendingRestart == true)
         {
             terminal.Output.WriteLine((needsRestart ? "PostgreSQL must restart before other nodes join." : "Some settings take effect at the next restart.")
-                + $" When that is convenient, run: sudo patroni-raft restart {node.Scope} {node.Name}");
+                + $" When that is convenient, run: sudo patroni-raft restart {node.Scope} {node.Name} -c {file}");
         }
         if (isNew || status.Raft!.Peers < 3 || choices.TokenFile is not null) await InviteAsync(node, cancellation);
     }

@@ -44,7 +44,7 @@ public sealed record MajorUpgrade(
     /// <summary>What the operator has to do while the upgrade is not finished.</summary>
     [JsonIgnore]
     public string NextStep => IsRolledBack
-        ? $"the upgrade to PostgreSQL {To} was rolled back; 'patroni-raft upgrade finish' deletes the data of that version"
+        ? $"the upgrade to PostgreSQL {To} was rolled back; run 'patroni-raft upgrade finish', which deletes the data of that version"
         : $"the upgrade from PostgreSQL {From} to {To} is not finished; run 'patroni-raft upgrade finish'"
             + (Reserve is { } reserve ? $", or 'upgrade rollback' to promote the reserve {reserve}" : "");
 
