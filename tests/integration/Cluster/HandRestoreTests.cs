@@ -100,6 +100,8 @@ public sealed class HandRestoreTests(SharedCluster shared) : IClassFixture<Share
         await File.WriteAllTextAsync(Path.Combine(backup, "recovery.signal"), "");
         await TestCluster.RemoveAsync(node.DataDirectory);
         Directory.Move(backup, node.DataDirectory);
+        // A killed postmaster that nobody has reaped yet still counts as the owner of this file.
+        File.Delete(Path.Combine(cluster.Root, $".s.PGSQL.{node.PostgresPort}.lock"));
         await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", node.DataDirectory, "-w", "start");
         await Wait.UntilAsync("the promotion", async () => await node.TrySqlAsync("SELECT pg_is_in_recovery()") is false);
         if (stops) await PostgresByHand.ToolAsync(cluster, "pg_ctl", "-D", node.DataDirectory, "-w", "stop");

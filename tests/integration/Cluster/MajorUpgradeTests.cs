@@ -52,6 +52,9 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
             Assert.Contains("ALTER EXTENSION hstore UPDATE", printed.Output);
             Assert.Equal(dataDir.Replace($"{from}", $"{to}"), Path.GetRelativePath(primary.Directory, primary.DataDirectory));
             Assert.NotEmpty(cluster.Leftovers());
+            string doctor = (await cluster.CommandAsync("doctor")).Output;
+            Assert.Matches($"warning +health +{reserve.Name}: .*upgrade.reserve", doctor);
+            Assert.DoesNotMatch($"failed +postgres +{reserve.Name}", doctor);
 
             // The file still names the old version.
             standby.Crash();
@@ -152,8 +155,13 @@ public sealed class MajorUpgradeTests(ITestOutputHelper output)
              "postgresql": {"parameters": {"work_mem": "7MB"{{{removed}}} } } }
             """)!)).Status);
         // Before version 17, a standby restarts to copy the slot.
-        await Wait.UntilAsync("the logical slot on every node", async () => (await cluster.WhereAsync(static async node =>
-            await node.TrySqlAsync("SELECT confirmed_flush_lsn IS NOT NULL FROM pg_replication_slots WHERE slot_name = 'feed'") is true)).Length == 3);
+        await Wait.UntilAsync("the logical slot on every node", async () =>
+        {
+            // A new slot can start with an older catalog_xmin than a standby has. PostgreSQL then copies it only after a consumer has advanced it.
+            if (major >= 17) await primary.TrySqlAsync("SELECT pg_log_standby_snapshot(); SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL)");
+            return (await cluster.WhereAsync(static async node =>
+                await node.TrySqlAsync("SELECT confirmed_flush_lsn IS NOT NULL FROM pg_replication_slots WHERE slot_name = 'feed'") is true)).Length == 3;
+        });
         await cluster.ReadyAsync();
         return primary;
     }
