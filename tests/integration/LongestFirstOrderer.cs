@@ -13,6 +13,7 @@ public sealed class LongestFirstOrderer : ITestCollectionOrderer
     [
         "MajorUpgradePrimaryFaultTests", "GroupTests", "VersionsTests", "MajorUpgradeTests", "BrokenServerTests", "SlowRestoreTests",
         "MajorUpgradeStandbyFaultTests", "BackupTests", "RestoreTargetTests", "RevertedDataTests", "StuckFailoverTests",
+        "shared cluster", "cluster of the API",
     ];
 
     /// <summary>Several short classes follow each long one, because most of the long ones also need the most processor time.</summary>

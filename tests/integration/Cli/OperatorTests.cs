@@ -137,10 +137,10 @@ public sealed class OperatorTests(SharedCluster shared)
             await RunAsync(cluster, "restart", Scope, replica.Name, "-r", "replica", "--pending", "--force"));
         await Wait.UntilAsync("one restart less", () => ListShowsAsync(cluster, members => Of(members, replica)["Pending restart"] is null));
         await ToldAsync(cluster, "two pending restarts", static told => Count(told, "pending_restart") == 2);
-        // The command warns about its order if the leader comes before the other standby.
-        Printed restarted = await cluster.CommandAsync("restart", Scope, "--pending", "--force", "--timeout", "60");
-        Assert.True(restarted.ExitCode == 0, restarted.ToString());
-        string others = restarted.Output;
+        // A standby would restart by itself once the primary has the higher limit, so the primary comes last.
+        string others = await RunAsync(cluster, "restart", Scope, "-r", "replica", "--pending", "--force", "--timeout", "60");
+        await ToldAsync(cluster, "one pending restart", static told => Count(told, "pending_restart") == 1);
+        others += await RunAsync(cluster, "restart", Scope, "--pending", "--force", "--timeout", "60");
         Assert.DoesNotContain($"member {replica.Name}", others);
         Assert.Equal(2, others.Split("Success: restart on member ").Length - 1);
         await cluster.WholeAsync();

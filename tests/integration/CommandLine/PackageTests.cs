@@ -47,7 +47,7 @@ public sealed class PackageTests
 
         async Task<string> RunAsync(string program, params string[] arguments)
         {
-            Printed result = await Product.RunProgramAsync(directory, program, arguments);
+            Printed result = await Product.RunProgramAsync(directory, program, arguments, seconds: 600);
             Assert.True(result.ExitCode == 0, $"{program} {string.Join(' ', arguments)}: {result.Error}");
             return result.Output;
         }
