@@ -95,6 +95,15 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.ShutdownLimited, Plot.Slowness, ["slow"]),
     ];
 
+    /// <summary>Late seeds that found a mutation. They are tried first, so an outdated entry only costs time.</summary>
+    private static readonly Dictionary<Mutation, int> LateSeeds = new()
+    {
+        [Mutation.RetryWithNewCapture] = 93, [Mutation.UnboundedLeaseExpired] = 36, [Mutation.ArmedByObservation] = 47,
+        [Mutation.StandWithUnknownEnd] = 36, [Mutation.MarkCheckOff] = 188, [Mutation.SyncPositionBeforeReload] = 54,
+        [Mutation.SetChangedAfterPledge] = 174, [Mutation.StaleStandCounted] = 304, [Mutation.RewindRunTwice] = 73,
+        [Mutation.HandPromotionElected] = 46, [Mutation.RemovedWithoutPermission] = 77, [Mutation.ShutdownLimited] = 26,
+    };
+
     private static readonly int Seeds =
         int.TryParse(Environment.GetEnvironmentVariable("MUTATION_SEEDS"), NumberStyles.None, CultureInfo.InvariantCulture, out int seeds) ? seeds : 400;
 
@@ -120,9 +129,9 @@ public sealed class MutationTests(ITestOutputHelper output)
     /// <summary>The first violation of an invariant that the rule protects. One of another is no proof of the rule, and the next seed is tried.</summary>
     private static SimResult? FirstViolation((Mutation Rule, Plot Plot, string[] Invariants) rule)
     {
-        for (ulong seed = 1; seed <= (ulong)Seeds; seed++)
+        foreach (int seed in Enumerable.Range(1, Seeds).Prepend(LateSeeds.GetValueOrDefault(rule.Rule, 1)).Distinct())
         {
-            SimResult result = World.Run(SimOptions.Of(seed, rule.Rule, rule.Plot) with { Told = rule.Invariants });
+            SimResult result = World.Run(SimOptions.Of((ulong)seed, rule.Rule, rule.Plot) with { Told = rule.Invariants });
             if (result.Violation is { } violation && rule.Invariants.Contains(violation.Invariant)) return result;
         }
         return null;
