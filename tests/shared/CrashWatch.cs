@@ -22,6 +22,7 @@ internal static class CrashWatch
     private static readonly Dictionary<string, long> Roots = [];
     private static readonly Lock Gate = new();
     private static readonly Timer Looks = new(static _ => Look());
+    private static Dictionary<int, long> firstSeen = [];
 
     public static bool SeesGuards => Environment.OSVersion.Version >= new Version(6, 15);
 
@@ -81,7 +82,11 @@ internal static class CrashWatch
                 handle.Dispose();
                 Watched.Remove(id);
             }
-            ProcessControl.Where(TryWatch);
+            // A process executes its program soon after it starts, so older ones need no further look.
+            Dictionary<int, long> living = [];
+            ProcessControl.Where(id =>
+                Stopwatch.GetElapsedTime(living[id] = firstSeen.GetValueOrDefault(id, Stopwatch.GetTimestamp())).TotalSeconds < 5 && TryWatch(id));
+            firstSeen = living;
         }
     }
 
