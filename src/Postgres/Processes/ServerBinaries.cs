@@ -20,7 +20,7 @@ public static class ServerBinaries
     public static async Task<(int? Version, string? Error)> MajorVersionAsync(PostgresSettings settings, CancellationToken cancellation = default)
     {
         string path = settings.Binary("postgres");
-        (string, DateTime) key = (path, File.Exists(path) ? File.GetLastWriteTimeUtc(path) : default);
+        (string Path, DateTime Changed) key = (path, File.Exists(path) ? File.GetLastWriteTimeUtc(path) : default);
         if (Known.TryGetValue(key, out int known)) return (known, null);
         ToolResult result = await Tool.RunAsync(
             new() { File = path, Arguments = ["--version"], WorkingDirectory = "/", Environment = Tool.CLocale }, TimeSpan.FromSeconds(30),
@@ -30,14 +30,16 @@ public static class ServerBinaries
         if (ParseMajor(result.Output) is not { } version) return (null, $"{path} --version printed "
             + $"'{result.Output.Trim()}', which contains no version number; check postgresql.bin_dir");
         if (version < OldestVersion) return (null, $"{path} is PostgreSQL {version}; {OldestVersion} or later is needed");
-        Known[key] = version;
+        if (key.Changed != default) Known[key] = version;
         return (version, null);
     }
 
     /// <summary>"postgres (PostgreSQL) 15.8 (Debian ...)" gives 15; "17beta1" gives 17.</summary>
     internal static int? ParseMajor(string text)
     {
-        foreach (string word in text.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries))
+        // Log messages with an SQLSTATE can precede the version, as when a package update moves the program while it starts.
+        int start = Math.Max(0, text.LastIndexOf("postgres (", StringComparison.Ordinal));
+        foreach (string word in text[start..].Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries))
         {
             string digits = new([.. word.TakeWhile(char.IsAsciiDigit)]);
             if (digits.Length != 0 && int.TryParse(digits, out int version)) return version;

@@ -133,6 +133,7 @@ public sealed class ParserTests
     [InlineData("postgres (PostgreSQL) 17beta1", 17)]
     [InlineData("postgres (EnterpriseDB) 12.1.2", 12)]
     [InlineData("nothing", null)]
+    [InlineData("LOG:  42809: invalid binary \"/opt/13/bin/postgres\"\nLOCATION:  find_my_exec, exec.c:158\npostgres (PostgreSQL) 13.22\n", 13)]
     public void Versions_are_read(string text, int? version) => Assert.Equal(version, ServerBinaries.ParseMajor(text));
 
     [Theory]
