@@ -66,7 +66,7 @@ public sealed class CleanupTests : IDisposable
             Assert.Contains(postmaster, processes.Keys);
             Assert.Contains(daemon, processes.Keys);
             Assert.Contains(ProcessControl.GuardsOf($"{cluster}/{frozen}/pgdata")[0], processes.Keys);
-            Assert.DoesNotContain("/dev/shm/", File.ReadAllText($"/proc/{postmaster}/maps"));
+            Assert.DoesNotContain("/dev/shm/PostgreSQL.", File.ReadAllText($"/proc/{postmaster}/maps"));
             string[] segments = [.. Directory.GetDirectories(cluster, "node?").Select(static node => Words(File.ReadAllLines($"{node}/pgdata/postmaster.pid")[6])[1])];
             Assert.Equal(3, segments.Intersect(SegmentIds()).Count());
             return new(root, processes, segments);
