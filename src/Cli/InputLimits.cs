@@ -36,7 +36,7 @@ internal static class InputLimits
     private static string? WhyRefused(string name, string value)
     {
         bool isPath = name is "--bin-dir" or "--data-dir" or "--raft-dir" or "--file" or "--token-file" or "--config-file" or "--bundle";
-        int limit = isPath ? PathBytes : name is "--name" or "--address" or "--locale" ? NameBytes : OtherBytes;
+        int limit = isPath ? PathBytes : name is "--name" or "--address" or "--locale" or "--site" ? NameBytes : OtherBytes;
         if (Encoding.UTF8.GetByteCount(value) > limit) return $"{name} exceeds the limit of {limit} bytes. Use a shorter value.";
         return isPath && value.Split('/').Any(static part => Encoding.UTF8.GetByteCount(part) > NameBytes)
             ? $"A file name in {name} exceeds the limit of {NameBytes} bytes. Use a shorter name."

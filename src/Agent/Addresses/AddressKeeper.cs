@@ -25,6 +25,7 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
     private int isWorking;
     private Order? working;
     private volatile bool isAskedAgain;
+    private volatile string carrierProblem = "";
 
     /// <summary>What the guard is to do.</summary>
     /// <param name="Under">The leadership under which the addresses are held; null to let them go.</param>
@@ -39,6 +40,9 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
 
     /// <summary>What is wrong with them; empty when nothing is.</summary>
     public string Problem => found.Problem;
+
+    /// <summary>Why clients could not reach the addresses on this node, whether or not it holds them; empty if they could.</summary>
+    public string CarrierProblem => configured().Addresses.IsEmpty ? "" : carrierProblem;
 
     /// <summary>What the API tells; null when no addresses follow the primary.</summary>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
@@ -93,9 +97,12 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
 
     private async Task WorkAsync(Order order)
     {
-        Finding before = found;
+        (Finding before, string carrierBefore) = (found, carrierProblem);
         try
         {
+            carrierProblem = !order.List.Addresses.IsEmpty && HostNetwork.LacksCarrier(order.List.Interface)
+                ? $"interface {order.List.Interface} has no carrier, so clients cannot reach the virtual IP on this node; check the cable and the switch port"
+                : "";
             int? pid = guard.Pid;
             (bool isTold, string problem) = before.Of == order && before.Guard == pid && before.Problem.Length == 0 && IsSo(order, before.Sight)
                 ? (true, "")
@@ -115,7 +122,8 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
             Volatile.Write(ref isWorking, 0);
         }
         Tell(before, found);
-        bool hasMore = isAskedAgain;
+        if (carrierProblem != carrierBefore && carrierProblem.Length > 0) LogProblem(carrierProblem);
+        bool hasMore = isAskedAgain || carrierProblem != carrierBefore;
         isAskedAgain = false;
         if (hasMore || before.Of != found.Of || !before.Sight.Here.SequenceEqual(found.Sight.Here) || before.Problem != found.Problem) changed();
         if (found.Of == order && IsSo(order, found.Sight)) return;

@@ -50,6 +50,7 @@ public sealed partial class ActionExecutor
     {
         NodeName source = action.Source;
         sourceUse = SourceUse.Certain;
+        if (source == RemotePrimary.Name) return await CopyRemoteAsync(context.State.Settings, cancellation);
         progress($"cloning from {source}");
         if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
             + "the data directory");
@@ -148,7 +149,8 @@ public sealed partial class ActionExecutor
     /// <summary>Nothing is replaced before who replaces it answered, and is of this cluster; null when it is so.</summary>
     private async Task<string?> WhyNotReplacedByAsync(NodeName source, ActionContext context, CancellationToken cancellation)
     {
-        if (AddressOf(context.State, source) is not { } address) return $"{source} has not reported its PostgreSQL address";
+        (PostgresAddress? address, string? unknown) = await FindAsync(source, context, cancellation);
+        if (address is null) return unknown;
         (ulong? system, string? error) = await LeaderInspection.IdentifyAsync(address, instance.Settings.Replication, FenceLimit, cancellation);
         return system is null ? $"cannot connect to {source} ({error})"
             : system != context.State.SystemIdentifier ? $"{source} belongs to a different cluster: its system identifier "

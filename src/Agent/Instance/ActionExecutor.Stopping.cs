@@ -58,7 +58,9 @@ public sealed partial class ActionExecutor
         try
         {
             Archiver? archiver = awaitsArchive ? null : Archiver.Find(postmaster, instance.Settings.DataDir);
-            StopResult stop = await ShutDownAsync(archiver, mayHandOver, context, working.Token);
+            (StopResult stop, int cutOff) = await ShutDownAsync(archiver, mayHandOver, action.AwaitsConsumers, context, working.Token);
+            if (stop is StopResult.Stopped && cutOff > 0)
+                return new($"the consumer of a logical slot did not confirm the last changes within {limits.ConsumersMs / 1000} s; see 'patroni-raft slots'");
             if (stop is StopResult.Stopped) return awaitsArchive ? await CheckArchivedAsync(cancellation) : ActionOutcome.Ok;
             why = stop is StopResult.Refused refused ? refused.Reason : $"PostgreSQL did not stop within {TotalOf(limits.Shutdown).TotalSeconds:0.#} s";
         }
@@ -115,7 +117,9 @@ public sealed partial class ActionExecutor
     /// <summary>
     /// A fast shutdown. When the shutdown checkpoint is on disk and the next primary has it, the remaining processes are killed.
     /// </summary>
-    private async Task<StopResult> ShutDownAsync(Archiver? archiver, bool mayHandOver, ActionContext context, CancellationToken cancellation)
+    /// <returns>The result, and how many awaited consumers had to be disconnected.</returns>
+    private async Task<(StopResult Stop, int CutOff)> ShutDownAsync(
+        Archiver? archiver, bool mayHandOver, bool awaitsConsumers, ActionContext context, CancellationToken cancellation)
     {
         IReadOnlyCollection<int> consumers = context.Status is { InRecovery: false } primary
             && FeedSlots.Transferable(context.State.Settings, primary.Slots, primary.MajorVersion) is { IsEmpty: false } feeds
@@ -127,8 +131,8 @@ public sealed partial class ActionExecutor
         archiver?.Finish();
         Task<StopResult> stop = instance.Controller.StopAsync(StopMode.Fast, TotalOf(context.Limits.Shutdown), cancellation);
         bool guards = instance.Settings.GuardsFeeds && context.Status is { InRecovery: false, MajorVersion: >= FeedCopies.CopyingMajor };
-        Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, consumers, guards) : Task.CompletedTask;
-        if (everyConsumer.Count > 0) release = Task.WhenAll(release, EndLateConsumersAsync(stop, everyConsumer, context));
+        Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, awaitsConsumers ? [] : consumers, guards) : Task.CompletedTask;
+        Task<int> late = EndLateConsumersAsync(stop, everyConsumer, awaitsConsumers ? consumers : [], context);
         if (archiver is not null) release = Task.WhenAll(release, LeaveArchiverAsync(archiver, stop));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
@@ -147,7 +151,7 @@ public sealed partial class ActionExecutor
         }
         // It writes a file that the next start writes too.
         await release;
-        return await stop;
+        return (await stop, await late);
     }
 
     /// <summary>
@@ -169,11 +173,13 @@ public sealed partial class ActionExecutor
     /// A slot that the cluster does not manage stays behind on this server, so its consumer gets more time to read the last changes. PostgreSQL writes no
     /// shutdown checkpoint before the consumer has confirmed them, and no client can commit meanwhile.
     /// </summary>
-    private async Task EndLateConsumersAsync(Task stop, IReadOnlyCollection<int> consumers, ActionContext context)
+    private async Task<int> EndLateConsumersAsync(Task stop, IReadOnlyCollection<int> consumers, IReadOnlyCollection<int> awaited, ActionContext context)
     {
         TimeSpan patience = TimeSpan.FromMilliseconds(context.Limits.ConsumersMs);
-        if (await Task.WhenAny(stop, Task.Delay(patience, CancellationToken.None)) == stop) return;
-        if (instance.Controller.EndProcesses(consumers) is > 0 and var ended) LogSentAway(ended);
+        if (consumers.Count == 0 || await Task.WhenAny(stop, Task.Delay(patience, CancellationToken.None)) == stop) return 0;
+        int cutOff = instance.Controller.EndProcesses(awaited);
+        if (cutOff + instance.Controller.EndProcesses([.. consumers.Except(awaited)]) is > 0 and var ended) LogSentAway(ended);
+        return cutOff;
     }
 
     /// <summary>For whom change feeds wait. Neither a start nor a promotion fails for it.</summary>

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Commands;
@@ -71,6 +72,9 @@ public interface INode
 
     /// <summary>The Raft group as DotNext and the replicated state know it.</summary>
     IReadOnlyList<RaftMemberView> RaftMembers { get; }
+
+    /// <summary>Probes the links between the voters, and returns the cut ones as pairs of Raft addresses.</summary>
+    Task<ImmutableArray<(string From, string To)>> FindCutLinksAsync();
 
     /// <summary>The nodes that follow the Raft log without a vote.</summary>
     IReadOnlyList<RaftMemberView> RaftNonVoters { get; }

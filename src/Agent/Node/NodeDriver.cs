@@ -192,6 +192,9 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
     {
         switch (upkeep)
         {
+            case LookAtRemoteSlots:
+                parts.Remote.BeginSlots();
+                break;
             case ConfirmName:
                 voter.Raft.ConfirmName(voter.Self.Value);
                 break;
@@ -283,6 +286,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
     private void Succeeded(LaunchAction launch)
     {
         if (launch.IsReload) parts.Callbacks.Reloaded(State.Callbacks.Told);
+        if (launch.Action is CloneAction) parts.Remote.Forget();
         foreach (string copy in launch.UnprovenCopies) parts.TellSlot(copy, SlotFate.Unproven);
         if (launch.Action is StartPrimaryAction or StartStandbyAction or RestartAction or CopySlotsAction && parts.Executor.KeepsFormer)
             parts.Configuration.TakeAgain();

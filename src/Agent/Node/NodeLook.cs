@@ -72,6 +72,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 Own = new(voter.Self, voter.Address, voter.Configuration.Current.RestApi.Url, PeerKind.Data),
                 Timers = applied.Clock,
                 LeadsGroup = voter.Raft.IsLeader,
+                NewerGeneration = voter.Raft.NewerGeneration,
                 Disconnected = voter.DisconnectedNonVoters(applied.State),
                 DiskProbe = voter.RaftProbe.Latest,
                 UnderWay = voter.Proposer.UnderWay,
@@ -142,7 +143,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 CloneFromLeader = parts.Requests.CloneFromLeader,
                 IsCloneAsked = parts.Requests.IsCloning,
             },
-            Remote = new() { Sight = parts.Remote.Sight, Problem = parts.Remote.Problem, Check = parts.Remote.Check },
+            Remote = parts.Remote.Observation,
             Slots = new() { All = seen.Status?.Slots ?? [], Horizons = parts.Horizons.Latest },
             Sync = new()
             {
@@ -209,6 +210,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.Configuration, parts.Restores.Problem),
         new(ProblemCodes.Configuration, parts.Configuration.Trouble(status)),
         new(ProblemCodes.Address, parts.Addresses.Problem),
+        new(ProblemCodes.NoCarrier, parts.Addresses.CarrierProblem),
         StartingStandbyMonitor.Refused(seen.TurnedAway, upstream),
         starting.Look(seen, upstream, BootClock.NowMs),
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,

@@ -8,6 +8,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
@@ -94,6 +95,7 @@ internal sealed partial class NodeStatus(NodeParts parts, Voter voter, ILogger l
             LastTurnMs = now,
             DcsLastSeenUnixSeconds = figures.Leader is null ? snapshot.DcsLastSeenUnixSeconds : view.UnixNowMs / 1000,
             GroupSilentMs = now - groupSeenMs,
+            IsLagUnknown = ReplicaLag.IsUnknown(view, now - groupSeenMs),
             ArchiveWaiting = seen.ArchiveWaiting,
             ArchivingFails = seen.ArchivingFails,
             ArchiveBacklog = view.Observed.Archive.Due,

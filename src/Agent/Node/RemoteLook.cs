@@ -20,17 +20,35 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
     private volatile RemoteSight? remote;
     private volatile RemoteCheck? check;
     private volatile string remoteProblem = "";
-    private int lookingAtRemote;
+    private volatile RemoteSlots? slots;
+    private int lookingAtRemote, clones;
+    private Task slotsLook = Task.CompletedTask;
+    private long? slotsAskedMs;
     private (string? Host, int? Port) sender;
 
-    /// <summary>What was found there last; null when nobody answered, or was asked.</summary>
-    public RemoteSight? Sight => remote;
+    /// <summary>For the loop's thread.</summary>
+    public RemoteObservation Observation => new() { Sight = remote, Problem = remoteProblem, Check = check, Slots = slots, SlotsAskedMs = slotsAskedMs };
 
-    /// <inheritdoc cref="RemoteObservation.Check"/>
-    public RemoteCheck? Check => check;
+    /// <summary>After a clone, an earlier comparison of the timelines says nothing about the data.</summary>
+    public void Forget()
+    {
+        Interlocked.Increment(ref clones);
+        remote = null;
+    }
 
-    /// <summary>Why nothing was found; empty when something was, or nobody was asked.</summary>
-    public string Problem => remoteProblem;
+    /// <summary>Asks for the slots beside the loop. An earlier answer is kept while no server answers. For the loop's thread.</summary>
+    public void BeginSlots()
+    {
+        ClusterState state = voter.Cluster.Current.State;
+        if (!slotsLook.IsCompleted || state is not { Lease.Epoch: var epoch, Settings.Remote: { } wanted }) return;
+        slotsAskedMs = BootClock.NowMs;
+        slotsLook = Task.Run(async () =>
+        {
+            if ((await AskAsync(voter.Ending)).Status is not { } found || found.SystemIdentifier != state.SystemIdentifier) return;
+            slots = await RemoteServers.ReadSlotsAsync(found, wanted.SlotName, epoch, instance.Settings, RemoteLimit, voter.Ending) ?? slots;
+            voter.Mailbox.Wake();
+        });
+    }
 
     /// <inheritdoc cref="INode.AskRemoteAsync"/>
     public Task<RemoteAnswer> AskAsync(CancellationToken cancellation)
@@ -46,7 +64,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
     private async Task<RemoteAnswer> FindRemoteAsync()
     {
         (long askedMs, ClusterState state) = (BootClock.NowMs, voter.Cluster.Current.State);
-        RemoteAnswer answer = state.Settings.Remote is { Host.Length: > 0 } wanted
+        RemoteAnswer answer = state.Config.Settings.Remote is { Host.Length: > 0 } wanted
             ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
             : new(null, "standby_cluster.host is not set");
         // A firewall or a proxy can refuse new connections to a server that still sends WAL.
@@ -97,7 +115,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
     private async Task LookAtOtherSiteAsync(Epoch epoch, bool isStreaming)
     {
         // Before anybody is asked: what comes meanwhile may be written over it.
-        TimelineBeginning? mine = looks.Latest?.Beginning;
+        (TimelineBeginning? mine, int clonesBefore) = (looks.Latest?.Beginning, Volatile.Read(ref clones));
         // What was found once stays true when the first WAL is gone over there, or nobody answers.
         RemoteSight? twin = remote is { IsTwin: true } before && before.Epoch == epoch ? before : null;
         (RemoteStatus? found, string? problem) = await AskAsync(voter.Ending);
@@ -114,6 +132,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
                 seen = seen with { IsTwin = differs ?? (twin is not null && (mine is null || seen.EndOf(mine.Timeline) is not null)) };
             }
         }
+        if (clonesBefore != Volatile.Read(ref clones)) return;
         if (isStreaming)
         {
             // Nothing else of it is of use: when the stream ends, all may be different there.

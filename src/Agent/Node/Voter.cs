@@ -32,6 +32,8 @@ internal sealed class Voter : IDisposable
         addresses = new(cluster);
         Restart = new(this);
         Votes = new(configuration, raft, Self, loggers.CreateLogger<VoteManager>(), Ending);
+        Links = new(raft, cluster, loggers.CreateLogger<LinkManager>(), Ending);
+        _ = Task.Run(Links.RunAsync);
         cluster.Changed += Mailbox.Wake;
         configuration.Reloaded += UsePasswords;
         raft.LeadershipChanged += OnLeadershipChanged;
@@ -51,6 +53,8 @@ internal sealed class Voter : IDisposable
     public RaftNode Raft { get; }
     public Proposer Proposer { get; }
     public VoteManager Votes { get; }
+
+    public LinkManager Links { get; }
     public AgentRestart Restart { get; }
     public CertificateWatch Certificates { get; }
     public DiskProbe RaftProbe { get; }

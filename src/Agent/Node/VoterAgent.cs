@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Loop;
@@ -67,6 +68,9 @@ public abstract partial class VoterAgent : ISecretsCheck, ILocalNode
 
     /// <inheritdoc cref="INode.NowMs"/>
     public long NowMs => BootClock.NowMs;
+
+    /// <inheritdoc cref="INode.FindCutLinksAsync"/>
+    public Task<ImmutableArray<(string From, string To)>> FindCutLinksAsync() => Voter.Links.FindCutLinksAsync();
 
     /// <inheritdoc cref="INode.RaftMembers"/>
     public IReadOnlyList<RaftMemberView> RaftMembers => RaftViews.Members(Voter.Raft.GetStatus(), Voter.Cluster.Current.State);

@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -86,7 +87,8 @@ internal sealed partial class WitnessDriver : IDriver
             Raft = new()
             {
                 Address = voter.Address,
-                Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness),
+                Own = new(node.Name, voter.Address, node.RestApi.Url, PeerKind.Witness)
+                { Site = applied.State.FeatureLevel >= FeatureLevels.CrossSiteLevel ? node.Site : null },
                 Timers = applied.Clock,
                 LeadsGroup = voter.Raft.IsLeader,
                 Disconnected = voter.DisconnectedNonVoters(applied.State),

@@ -32,6 +32,7 @@ namespace Patroni.Raft.Api.Contracts;
 [JsonSerializable(typeof(TrendResponse))]
 [JsonSerializable(typeof(RaftIdentityResponse))]
 [JsonSerializable(typeof(RaftMembersResponse))]
+[JsonSerializable(typeof(RaftLinksResponse))]
 [JsonSerializable(typeof(SecretsResponse))]
 [JsonSerializable(typeof(AgentResponse))]
 [JsonSerializable(typeof(AgentRestartRequest))]

@@ -12,7 +12,18 @@ public sealed record ExplainResponse(
     long? LeaseAgeMs = null,
     long LastId = 0,
     [Doc("The member that an automatic failover is expected to elect.")] string? Successor = null,
-    [Doc("Why no member could replace the leader automatically.")] WarningInfo? Problem = null);
+    [Doc("Why no member could replace the leader automatically.")] WarningInfo? Problem = null,
+    [Doc("What the loss of each site would leave. Absent unless the nodes are in several sites.")] IReadOnlyList<SiteLossInfo>? Sites = null,
+    [Doc("The voters that have no `site`, while others have one.")] IReadOnlyList<string>? WithoutSite = null,
+    [Doc("What a leader outside of `preferred_site` waits for.")] string? SiteReturn = null);
+
+/// <summary>The expected result of losing one site.</summary>
+public sealed record SiteLossInfo(
+    string Site,
+    [Doc("Whether clients can commit after the loss.")] bool Survives,
+    [Doc("Whether the other voters are a Raft majority.")] bool Majority,
+    [Doc("The leader after the loss: the present one, or the member that would be elected.")] string? Leader,
+    [Doc("The result as a sentence, with the next step.")] string Message);
 
 /// <summary>The current leader, or the reasons why there is none. <c>kind</c> names a <c>SituationKind</c>.</summary>
 public sealed record SituationInfo(

@@ -18,3 +18,9 @@ public sealed record RaftMemberInfo(
     string ApiUrl = "",
     [Doc("false on a witness.")] bool Data = true,
     [Doc("Time since the last contact.")][property: JsonIgnore(Condition = Never)] long? LastSeenMs = null);
+
+/// <summary><c>GET /raft/links</c>.</summary>
+public sealed record RaftLinksResponse([Doc("The pairs of running voters of which the first cannot reach the second.")] IReadOnlyList<RaftLinkInfo> Cut);
+
+/// <summary>Two voters, by name. A voter that has not registered appears with its Raft address.</summary>
+public sealed record RaftLinkInfo(string From, string To);

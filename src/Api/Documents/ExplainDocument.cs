@@ -5,6 +5,8 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -22,6 +24,7 @@ internal sealed class ExplainDocument(INode node)
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
         Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs);
+        ImmutableArray<SiteVerdict> sites = SiteSurvival.Assess(state);
         return new(
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
                 now.Failover is { } failover ? new(failover.Candidate?.Value, failover.InMs) : null,
@@ -34,8 +37,21 @@ internal sealed class ExplainDocument(INode node)
             LeaseAgeMs: leaseAgeMs,
             LastId: state.EventCount,
             Successor: Takeover.Assess(state, TakeoverPurpose.AutomaticFailover).Best(ObstacleKind.Lag)?.Value,
-            Problem: Takeover.Problem(state) is { } problem ? new(problem.Code, problem.Message, [$"{state.Leader}"]) : null);
+            Problem: Takeover.Problem(state) is { } problem ? new(problem.Code, problem.Message, [$"{state.Leader}"]) : null,
+            Sites: Omitted.IfEmpty(sites.Select(verdict => InfoOf(state, verdict))),
+            WithoutSite: sites.IsEmpty ? null : Omitted.IfEmpty(SiteSurvival.Unplaced(state).Select(static node => node.Value)),
+            SiteReturn: SiteChoice.IsAway(state)
+                ? $"{state.Leader} is not in preferred_site {state.Settings.Sites.Preferred}: "
+                    + (AutomaticSwitchover.WhyNoReturn(state, time.ToUnixTimeMilliseconds()) ?? "the return follows after preferred_site_delay")
+                : null);
     }
+
+    private static SiteLossInfo InfoOf(ClusterState state, SiteVerdict verdict) => new(
+        verdict.Site, verdict.Obstacle is null, verdict.HasMajority, verdict.Leader?.Value,
+        verdict.Obstacle is { } obstacle ? $"the loss of site {verdict.Site} would stop writes: {obstacle}"
+        : verdict.Leader == state.Leader ? $"after the loss of site {verdict.Site}, {verdict.Leader} would stay the leader"
+        : $"after the loss of site {verdict.Site}, {verdict.Leader} would take over"
+            + (state.Sync.Leader is null ? ", and the latest commits could be lost" : ""));
 
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
         snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, node.NowMs - snapshot.LeaseAtMs) : null;

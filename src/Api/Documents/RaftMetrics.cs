@@ -2,6 +2,7 @@ using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Prometheus;
@@ -47,6 +48,7 @@ internal sealed class RaftMetrics
     private readonly Gauge syncBlocked;
     private readonly Gauge siteLag;
     private readonly Gauge siteSilent;
+    private readonly Gauge siteSurvivable;
     private readonly Counter elections;
     private readonly Counter events;
     private readonly Gauge deprecatedElections;
@@ -104,6 +106,8 @@ internal sealed class RaftMetrics
             "On the primary: seconds for which synchronous_mode_strict has blocked commits, 0 if commits are not blocked.");
         siteLag = make.CreateGauge("patroni_raft_site_lag_bytes",
             "On the standby leader: bytes of WAL not yet received from the remote primary, 0 if unknown.");
+        siteSurvivable = make.CreateGauge("patroni_raft_site_loss_survivable",
+            "Value is 1 if clients could commit after the loss of the site in the label, and 0 if not.", labelNames: ["site"]);
         siteSilent = make.CreateGauge("patroni_raft_site_silent",
             "Value is 1 while the standby leader can neither stream from nor query the remote primary, 0 otherwise.");
         elections = make.CreateCounter("patroni_raft_elections_total", "Raft elections seen since this agent started.");
@@ -147,6 +151,12 @@ internal sealed class RaftMetrics
         operationFailed.Set(state.Operations is [.., { Status: OperationStatus.Failed }] ? 1 : 0);
     }
 
+    private void SetSites(ClusterState state)
+    {
+        foreach (string[] labels in siteSurvivable.GetAllLabelValues().ToArray()) siteSurvivable.RemoveLabelled(labels);
+        foreach (SiteVerdict verdict in SiteSurvival.Assess(state)) siteSurvivable.WithLabels(verdict.Site).Set(verdict.Obstacle is null ? 1 : 0);
+    }
+
     private void SetProblems(ProblemList problems)
     {
         foreach (string[] labels in problem.GetAllLabelValues().ToArray()) problem.RemoveLabelled(labels);
@@ -181,6 +191,7 @@ internal sealed class RaftMetrics
             SetProblems(ProblemsDocument.Of(snapshot));
             SetVip(snapshot.Vip);
             SetOperation(snapshot.State);
+            SetSites(snapshot.State);
             syncStandbys.Set(sync.Confirmed);
             syncQuorum.Set(snapshot.State.Sync.Quorum);
             syncDegraded.Set(sync.DegradedSinceMs is { } since ? (snapshot.LastTurnMs - since) / 1000d : 0);

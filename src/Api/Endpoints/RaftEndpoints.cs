@@ -28,6 +28,13 @@ internal static class RaftEndpoints
     public static Task Members(HttpContext context, ApiContext api) => Reply.Json(context, new RaftMembersResponse(
         api.Node.RaftIdentity.ClusterId, [.. api.Node.RaftMembers.Select(Info)], Omitted.IfEmpty(api.Node.RaftNonVoters.Select(Info))));
 
+    public static async Task Links(HttpContext context, ApiContext api)
+    {
+        string NameOf(string address) => api.View.State.Peers.Values.FirstOrDefault(peer => peer.RaftAddress == address)?.Name.Value ?? address;
+        IEnumerable<(string From, string To)> cut = await api.Node.FindCutLinksAsync().WaitAsync(context.RequestAborted);
+        await Reply.Json(context, new RaftLinksResponse([.. cut.Select(link => new RaftLinkInfo(NameOf(link.From), NameOf(link.To)))]));
+    }
+
     private static RaftMemberInfo Info(RaftMemberView member) =>
         new(member.Name, member.Address, member.IsLeader ? "leader" : "follower", member.ApiUrl, member.HasData, member.LastSeenMs);
 

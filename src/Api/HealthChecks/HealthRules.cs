@@ -50,7 +50,7 @@ internal static class HealthRules
         if (view.Role != PostgresRole.Replica || !view.IsRunning || view.Known.NoLoadBalance || view.IsSetAside || view.Snapshot.IsRemoved) return false;
         if (view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs)) return false;
         if (query.ReplicationState is { } wanted && !string.Equals(wanted, view.ReplicationState, StringComparison.Ordinal)) return false;
-        return query.LagBytes is not { } limit || view.Answers && Lag(view, view.Replayed) <= limit;
+        return query.LagBytes is not { } limit || view.Answers && !view.Snapshot.IsLagUnknown && Lag(view, view.Replayed) <= limit;
     }
 
     private static long Lag(StatusView view, Lsn position) => Lsn.Lag(position, view.LeaderLsn);
@@ -77,6 +77,7 @@ internal static class HealthRules
         // Patroni asks only for the leader key. A PodDisruptionBudget would then count a stopped primary as available.
         if (view.Snapshot.HoldsLease(nowMs)) return view.Snapshot.Report.State == PostgresState.Running;
         if (!view.IsRunning || view.ReplicationState != "streaming" || view.IsSetAside || view.Snapshot.IsRemoved) return false;
+        if (query.LagBytes is not null && view.Snapshot.IsLagUnknown) return false;
         long limit = query.LagBytes ?? view.State.Settings.MaximumLagOnFailover;
         return Lag(view, query.ModeWrite ? view.Received : view.Replayed) <= limit;
     }

@@ -19,7 +19,7 @@ internal static class OperationStarter
     {
         CancellationToken cancellation = context.RequestAborted;
         await api.WaitForFirstLevelAsync(cancellation);
-        SiteFacts? site = kind == PromotionParameters.Kind ? await SiteAsync(api, cancellation) : null;
+        SiteFacts? site = kind is PromotionParameters.Kind or RebuildParameters.Kind ? await SiteAsync(api, cancellation) : null;
         for (int attempt = 1; ; attempt++)
         {
             ClusterState before = await api.ReadAsync(cancellation);
@@ -54,6 +54,7 @@ internal static class OperationStarter
                 : null,
             Refusal = remote.Refusal ?? "",
             Silence = remote.Silence ?? "",
+            HasDiverged = PromotionRules.Divergence(node.Report) is not null,
         };
     }
 }

@@ -256,6 +256,9 @@ internal static class RouteTable
         Join(GroupJoiner.NonVoterPath, isNonVoter: true)
             .About("Join the Raft group without a vote. Sent by an agent with raft.join and raft.voter: false.")
             .Returns(200, "The node is a non-voter."),
+        Route("GET", "/raft/links", Open, RaftEndpoints.Links)
+            .About("Probe the links between the voters.")
+            .Returns<RaftLinksResponse>("The cut links. The probes take a few seconds if a voter does not answer."),
         Route("GET", "/raft/members", RaftGroup, RaftEndpoints.Members)
             .About("Voters of the Raft group.")
             .Returns<RaftMembersResponse>("The voters in members, and any non-voters in non_voters.").Returns(Unsigned),

@@ -59,4 +59,13 @@ internal static class ClusterChecklist
         yield return Of("rejoining", "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null
             : "use_pg_rewind is off in the dynamic configuration, so a diverged old primary cannot rejoin by itself");
     }
+
+    /// <summary>One finding for each site. A cluster in one site has none.</summary>
+    public static IEnumerable<Finding> OfSites(ExplainResponse? explained)
+    {
+        foreach (SiteLossInfo site in explained?.Sites ?? []) yield return new("site-loss", site.Survives ? Ok : Warning, site.Message);
+        if (explained?.WithoutSite is { } unplaced)
+            yield return new("site-loss", Warning, $"the answers assume that {string.Join(", ", unplaced)} would survive; set 'site' there");
+        if (explained?.SiteReturn is { } wait) yield return new("preferred-site", Warning, wait);
+    }
 }

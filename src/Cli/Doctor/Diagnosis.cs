@@ -31,7 +31,9 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                 view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
             List<Finding> inspected = await InspectAsync(client, members, cancellation);
             ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
-            return new([.. ClusterChecklist.Run(view, members, settings, explained?.Problem), .. inspected, .. await differences], members);
+            return new(
+                [.. ClusterChecklist.Run(view, members, settings, explained?.Problem), .. ClusterChecklist.OfSites(explained), .. inspected, .. await differences],
+                members);
         }
         catch (CliException error)
         {

@@ -60,6 +60,7 @@ internal static class HelpExamples
         "restore --to 2026-12-23T21:10:00Z",
         "restore --accept",
         "dr status",
+        "dr rebuild --check",
         "sandbox",
         "sandbox --runs 5",
         "sandbox --config dcs.yml --runs 20 -- ./my-app-tests",

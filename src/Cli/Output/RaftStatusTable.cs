@@ -17,7 +17,8 @@ public static class RaftStatusTable
     /// <param name="survey">The voters' own words.</param>
     /// <param name="members">The answer of <c>GET /raft/members</c> of the group's leader, else of any node; null without one.</param>
     /// <param name="format">pretty, tsv, json or yaml.</param>
-    public static string Render(GroupSurvey survey, RaftMembersResponse? members, string format)
+    /// <param name="cut">The cut links between the voters; null if they are unknown.</param>
+    public static string Render(GroupSurvey survey, RaftMembersResponse? members, string format, IReadOnlyList<RaftLinkInfo>? cut = null)
     {
         var leader = survey.Voters.FirstOrDefault(v => v.Role == "leader");
         var commit = leader?.Status?.CommitIndex ?? survey.Voters.Max(v => v.Status?.CommitIndex);
@@ -26,6 +27,8 @@ public static class RaftStatusTable
         List<Row> nodes = [.. survey.Voters.Concat(nonVoters).Select(v => new Row(
             v, v.Status is null || commit is null ? null : Math.Max(0, commit.Value - v.AppliedIndex), contacts[v.Address].FirstOrDefault()))];
         var document = Document(survey, members?.ClusterId, leader, commit, nodes);
+        if (cut is [_, ..])
+            document = document.With("cut_links", new SettingList([.. cut.Select(static link => SettingMap.Empty.With("from", Of(link.From)).With("to", Of(link.To)))]));
         if (format is "json")
         {
             return PythonJson.Write(document) + "\n";
@@ -45,7 +48,9 @@ public static class RaftStatusTable
         }
 
         var table = PrettyTable.Draw($" Raft group: {members?.ClusterId} ", Columns, rows);
-        return $"{table}\n{Verdict(survey, leader)}\n";
+        var links = (cut ?? []).GroupBy(static link => link.From, static link => link.To)
+            .Select(static from => $"Cut link: {from.Key} cannot reach {string.Join(", ", from)}. Check the network between these nodes.\n");
+        return $"{table}\n{Verdict(survey, leader)}\n{string.Concat(links)}";
     }
 
     private static SettingMap Document(GroupSurvey survey, string? clusterId, SurveyedVoter? leader, long? commit, List<Row> nodes)

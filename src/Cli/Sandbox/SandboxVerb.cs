@@ -20,6 +20,7 @@ internal sealed class SandboxVerb
     private readonly Option<string?> binDirectory =
         Text("--bin-dir", "DIR", "Directory of the PostgreSQL binaries. The default is PATH, then the newest installed version");
     private readonly Option<string?> transport = Text("--transport", "", "Network protocol for Raft (default: tcp)").OneOf("tcp", "http");
+    private readonly Option<string?> sites = Text("--sites", "SITE,SITE,SITE", "Sites of the three nodes. Adds site-lost and link-cut to the random faults");
     private readonly Option<int?> runs = Number("--runs", "Number of runs, each on a new cluster (default: 1)");
     private readonly Option<long?> seed = new("--seed")
     { Description = "Seed of the first run's schedule (default: random)", HelpName = "N", CustomParser = r => Values.WholeNumber<uint>("--seed")(r) };
@@ -43,13 +44,13 @@ internal sealed class SandboxVerb
     {
         var verb = new SandboxVerb();
         var command = new Command(Name, "Start a temporary cluster, or test a command under failovers") { verb.program };
-        foreach (Option option in (Option[])[verb.config, verb.binDirectory, verb.transport, .. verb.OfTest]) command.Options.Add(option);
+        foreach (Option option in (Option[])[verb.config, verb.binDirectory, verb.transport, verb.sites, .. verb.OfTest]) command.Options.Add(option);
         command.SetAction((parsed, _) =>
         {
             if (root.Options.FirstOrDefault(option => IsGiven(parsed, option)) is { } foreign)
                 throw Invalid($"{foreign.Name} does not apply to the sandbox, which creates its own cluster. Use --config for the cluster's settings.");
             TestOptions? options = verb.Read(parsed);
-            SandboxSettings settings = SandboxSettings.Read(parsed.GetValue(verb.config));
+            SandboxSettings settings = SandboxSettings.Read(parsed.GetValue(verb.config)) with { Sites = Parsed(parsed, verb.sites, ParseSites) };
             if (settings.Omitted.Count > 0) terminal.Error.WriteLine($"Note: The sandbox does not use {string.Join(", ", settings.Omitted)}.");
             return SandboxHost.RunAsync(settings, parsed.GetValue(verb.binDirectory), parsed.GetValue(verb.transport) ?? "tcp", options, terminal);
         });
@@ -73,7 +74,8 @@ internal sealed class SandboxVerb
             Runs = parsed.GetValue(runs) ?? 1,
             Seed = parsed.GetValue(seed) ?? RandomNumberGenerator.GetInt32(1_000_000),
             FaultCount = parsed.GetValue(faults) ?? 3,
-            Kinds = Parsed(parsed, only, static text => text.Split(',').Select(Fault.ParseKind).ToArray()) ?? Enum.GetValues<FaultKind>(),
+            Kinds = Parsed(parsed, only, static text => text.Split(',').Select(Fault.ParseKind).ToArray())
+                ?? [.. Enum.GetValues<FaultKind>().Where(kind => kind < FaultKind.SiteLost || IsGiven(parsed, sites))],
             Schedule = Parsed(parsed, schedule, Schedule.Parse),
             Once = parsed.GetValue(once),
             WaitsForReady = parsed.GetValue(waitReady),
@@ -85,7 +87,7 @@ internal sealed class SandboxVerb
             LogDirectory = parsed.GetValue(logs),
             ReplayOptions =
             [
-                .. new Option[] { config, binDirectory, transport, failOnLoss, once, waitReady, timeout }.Where(option => IsGiven(parsed, option))
+                .. new Option[] { config, binDirectory, transport, sites, failOnLoss, once, waitReady, timeout }.Where(option => IsGiven(parsed, option))
                     .SelectMany(option => parsed.GetResult(option)!.Tokens.Select(static token => token.Value).Prepend(option.Name)),
             ],
         };
@@ -115,6 +117,11 @@ internal sealed class SandboxVerb
             throw Invalid($"Invalid value for '{option.Name}': {e.Message}");
         }
     }
+
+    private static string[] ParseSites(string text) =>
+        text.Split(',', StringSplitOptions.TrimEntries) is [{ Length: > 0 }, { Length: > 0 }, { Length: > 0 }] names && names.Distinct().Count() > 1
+            ? names
+            : throw new FormatException("Name the site of each of the three nodes, with at least two different sites, such as east,west,north.");
 
     private static bool IsGiven(ParseResult parsed, Option option) => parsed.GetResult(option) is { Implicit: false };
 

@@ -99,7 +99,7 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         string file = FileOf(scope);
         string? beside = Path.GetDirectoryName(file) == AgentService.ConfigurationDirectory ? null : Path.ChangeExtension(file, null);
         string raft = choices.RaftDirectory ?? (beside is null ? $"/var/lib/patroni-raft/{Path.GetFileNameWithoutExtension(file)}/raft" : $"{beside}-raft");
-        var plan = new NodePlan(scope, Name, address, choices.ApiPort ?? apiPort, choices.RaftPort ?? raftPort, raft, null);
+        var plan = new NodePlan(scope, Name, address, choices.ApiPort ?? apiPort, choices.RaftPort ?? raftPort, raft, null) { Site = choices.Site };
         if (postgres is null) return plan;
         // Debian's own cluster is VERSION/main.
         string data = choices.DataDirectory ?? (beside is null ? $"{User.Home ?? "/var/lib/postgresql"}/{postgres.Major}/{scope}-ha" : $"{beside}-data");

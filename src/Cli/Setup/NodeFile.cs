@@ -19,6 +19,7 @@ internal static class NodeFile
     [
         ("scope", "The name of the cluster, and the name of this node."),
         ("name", ""),
+        ("site", "The data center or zone of this node."),
         ("restapi", "The REST API, for health checks, monitoring and the console at /ui/.\nChanges need the credentials, which are the same on all nodes."),
         ("raft", "The Raft group. All nodes share the password, which encrypts their traffic.\n"
             + "A node with an empty data_dir asks the nodes under 'join' to add it, and never starts a new cluster.\n"
@@ -55,6 +56,7 @@ internal static class NodeFile
             ("scope", Text(plan.Scope)), ("name", Text(plan.Name)),
             ("restapi", Map(("listen", Text(plan.At(plan.ApiPort))), ("connect_address", Text(plan.At(plan.ApiPort))))),
             ("raft", plan.Postgres is null ? raft.With("witness", Flag(true)) : raft));
+        if (plan.Site is { } site) document = document.With("site", Text(site));
         if (plan.Postgres is { } postgres) document = document.With("postgresql", PostgresSection(plan, postgres, wildcard));
         document = document.Merge(shared);
 

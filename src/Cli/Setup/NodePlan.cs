@@ -15,6 +15,9 @@ internal sealed record NodePlan(string Scope, string Name, string Address, int A
 {
     public const int DefaultPort = 5432, DefaultApiPort = 8008, DefaultRaftPort = 7008;
 
+    /// <summary>The node's <c>site</c>, or null.</summary>
+    public string? Site { get; init; }
+
     public string At(int port) => new HostPort(Address, port).ToString();
 
     public NodeAddresses Addresses => new(Name, At(RaftPort), $"http://{At(ApiPort)}", Postgres is null, true, Postgres is null ? null : At(Postgres.Port));

@@ -16,13 +16,14 @@ internal enum StartMode
 /// <summary>The operator's answers for <c>init</c> and <c>join</c>. A null value is detected or asked for. Paths are absolute.</summary>
 internal sealed record SetupChoices(
     string? Name, string? Address, string? BinDirectory, string? DataDirectory, string? RaftDirectory,
-    int? Port, int? ApiPort, int? RaftPort, string? File, string? TokenFile, bool StopsExisting, StartMode Start);
+    int? Port, int? ApiPort, int? RaftPort, string? File, string? TokenFile, bool StopsExisting, StartMode Start, string? Site = null);
 
 /// <summary>The options that <c>init</c> and <c>join</c> share.</summary>
 internal sealed class SetupOptions(string tokenFileDescription)
 {
     private readonly Option<string?> name = Text("--name", "NAME", "Name of this node (default: the host name)");
     private readonly Option<string?> address = Text("--address", "HOST", "Address under which the other nodes reach this machine");
+    private readonly Option<string?> site = Text("--site", "SITE", "Data center or zone of this node; see docs/sites.md");
     private readonly Option<string?> binDirectory = Text("--bin-dir", "DIR", "Directory of the PostgreSQL binaries");
     private readonly Option<string?> dataDirectory = Text("--data-dir", "DIR", "Data directory of PostgreSQL");
     private readonly Option<string?> raftDirectory = Text("--raft-dir", "DIR", "Directory of the Raft log");
@@ -41,7 +42,7 @@ internal sealed class SetupOptions(string tokenFileDescription)
 
     public void AddTo(Command command)
     {
-        foreach (Option option in (Option[])[name, address, binDirectory, dataDirectory, raftDirectory, port, apiPort, raftPort, file, tokenFile,
+        foreach (Option option in (Option[])[name, address, site, binDirectory, dataDirectory, raftDirectory, port, apiPort, raftPort, file, tokenFile,
             stopExisting, noStart, foreground])
         {
             command.Options.Add(option);
@@ -57,7 +58,7 @@ internal sealed class SetupOptions(string tokenFileDescription)
             FullPath(parsed.GetValue(dataDirectory)), FullPath(parsed.GetValue(raftDirectory)),
             parsed.GetValue(port), parsed.GetValue(apiPort), parsed.GetValue(raftPort),
             FullPath(parsed.GetValue(file) ?? client.ConfigFile(parsed)), FullPath(parsed.GetValue(tokenFile)), parsed.GetValue(stopExisting),
-            parsed.GetValue(noStart) ? StartMode.None : parsed.GetValue(foreground) ? StartMode.Foreground : StartMode.Service);
+            parsed.GetValue(noStart) ? StartMode.None : parsed.GetValue(foreground) ? StartMode.Foreground : StartMode.Service, parsed.GetValue(site));
     }
 
     /// <summary>Refuses options that would have no effect.</summary>

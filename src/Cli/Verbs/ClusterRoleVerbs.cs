@@ -119,8 +119,7 @@ internal static class ClusterRoleVerbs
         }
 
         OperationInfo ended = OperationDisplay.RequireSuccess(await operations.FollowAsync(plan.Operation!, ShowAsync, interrupts.Received, cancellation));
-        if (ended.Result?.Split(PromotionParameters.WarningMark, 2) is [_, var warning])
-            terminal.Error.WriteLine($"Warning: {warning}. Promoted anyway because of --force, so data loss is possible.");
+        if (ended.Result?.Split(PromotionParameters.WarningMark, 2) is [_, var warning]) terminal.Error.WriteLine($"Warning: {warning}.");
     }
 
     private static async Task TellTokenAsync(ClusterClient cluster, ClusterView view, Terminal terminal, CancellationToken cancellation)

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
+using System.Text.Json.Serialization.Metadata;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
@@ -69,4 +70,20 @@ internal static class OperationDisplay
 
     /// <exception cref="CliException">The operation failed or was cancelled.</exception>
     public static OperationInfo RequireSuccess(OperationInfo ended) => ended.HasSucceeded ? ended : throw new CliException(OperationText.Outcome(ended));
+
+    /// <summary>Prints the members and the plan, asks for confirmation, and starts the operation. Null after a dry run.</summary>
+    public static async Task<OperationInfo?> StartAsync<T>(ClusterClient cluster, ClusterView view, string kind, T parameters, JsonTypeInfo<T> json,
+        Consent consent, Terminal terminal, CancellationToken cancellation) where T : class
+    {
+        Task<OperationPlanResponse> SendAsync(bool check) => new OperationClient(cluster).StartAsync(view, kind, parameters, json, check, cancellation);
+        ClusterVerb.PrintMembers(view, terminal);
+        OperationPlanResponse plan = await SendAsync(consent.IsCheck || !consent.IsForced);
+        Plan(plan, terminal);
+        if (consent.IsCheck) return null;
+        if (!consent.IsForced && !terminal.Confirm($"Are you sure you want to {consent.Action}?")) throw new CliException($"Aborted {consent.Name}");
+        return plan.Operation ?? (await SendAsync(false)).Operation;
+    }
+
+    /// <summary>The options <c>--check</c> and <c>--force</c>, and the words for the question and for its refusal.</summary>
+    internal sealed record Consent(bool IsCheck, bool IsForced, string Action, string Name);
 }

@@ -172,7 +172,8 @@ internal static class RaftVerbs
                 terminal.Error.WriteLine($"Note: The Raft group ID and the last contact times are not shown: {answer.Body.Trim()}");
             }
 
-            terminal.Output.Write(RaftStatusTable.Render(survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!));
+            RaftLinksResponse? links = asked is null ? null : (await cluster.Api.TryGetSlowAsync(asked, "/raft/links", stop))?.As<RaftLinksResponse>();
+            terminal.Output.Write(RaftStatusTable.Render(survey, answer?.As<RaftMembersResponse>(), parsed.GetValue(format)!, links?.Cut));
             return 0;
         });
         return command;

@@ -14,23 +14,12 @@ internal static class RollingRestart
         ClusterClient cluster, ClusterView view, RollingRestartParameters parameters, bool isCheck, bool force,
         Terminal terminal, CancellationToken cancellation)
     {
-        var operations = new OperationClient(cluster);
-        Task<OperationPlanResponse> SendAsync(bool check) =>
-            operations.StartAsync(view, RollingRestartParameters.Kind, parameters, OperationParameters.Default.RollingRestartParameters, check, cancellation);
-
-        ClusterVerb.PrintMembers(view, terminal);
-        var plan = await SendAsync(isCheck || !force);
-        OperationDisplay.Plan(plan, terminal);
-        if (isCheck) return 0;
-        if (!force && !terminal.Confirm($"Are you sure you want to {(parameters.Schedule is null ? "start" : "schedule")} the rolling restart of {view.Scope}?"))
-        {
-            throw new CliException("Aborted rolling restart");
-        }
-
-        var operation = (plan.Operation ?? (await SendAsync(false)).Operation)!;
+        if (await OperationDisplay.StartAsync(cluster, view, RollingRestartParameters.Kind, parameters, OperationParameters.Default.RollingRestartParameters,
+            new(isCheck, force, $"{(parameters.Schedule is null ? "start" : "schedule")} the rolling restart of {view.Scope}", "rolling restart"),
+            terminal, cancellation) is not { } operation) return 0;
         terminal.Output.WriteLine($"{OperationText.Title(operation)} {(parameters.Schedule is null ? "started, and continues if you interrupt this command" : "is scheduled")}. "
             + $"To stop it, run: patroni-raft operation cancel {operation.Id}");
-        return parameters.Schedule is null ? await OperationDisplay.WaitAsync(operations, operation, terminal, cancellation) : 0;
+        return parameters.Schedule is null ? await OperationDisplay.WaitAsync(new(cluster), operation, terminal, cancellation) : 0;
     }
 
     /// <summary>Why restarting these members in this order does not apply the pending limits cleanly, or null.</summary>

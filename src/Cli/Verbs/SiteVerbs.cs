@@ -1,12 +1,13 @@
 using System.CommandLine;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
 
-/// <summary><c>dr status</c>: both sites, how far apart they are, and what a promotion now would lose.</summary>
+/// <summary><c>dr status</c>: both sites, how far apart they are, and what a promotion now would lose. Also <c>dr rebuild</c>.</summary>
 internal static class SiteVerbs
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
@@ -21,13 +22,29 @@ internal static class SiteVerbs
             if (view.Leader is not { } leader) throw new CliException($"Cluster {view.Scope} has no leader. Run 'explain' for the reason.");
             if (await SiteStatus.OfAsync(cluster, leader, stop) is not { } site)
                 throw new CliException($"The leader {ClusterView.Name(leader)} did not report its status. Check its agent log.");
-            foreach (var line in Lines(view.Scope, site)) terminal.Output.WriteLine(line);
+            var divergence = ClusterView.Problems(leader).FirstOrDefault(static problem => problem.Code == ProblemCodes.RemoteDiverged)?.Message;
+            foreach (var line in Lines(view.Scope, site, divergence)) terminal.Output.WriteLine(line);
             return 0;
         });
-        root.Subcommands.Add(new Command("dr", "Inspect a standby cluster for disaster recovery") { status });
+        root.Subcommands.Add(new Command("dr", "Inspect or rebuild a standby cluster for disaster recovery") { status, Rebuild(client, terminal) });
     }
 
-    private static IEnumerable<string> Lines(string scope, SiteStatus site)
+    private static Command Rebuild(ClientOptionSet client, Terminal terminal)
+    {
+        var (name, force, check) = (ClusterVerb.ClusterName(), ClusterVerb.Force(), OperationDisplay.Check());
+        var command = new Command("rebuild", "Delete the data of a standby cluster, and clone it again from the remote primary") { name, force, check };
+        command.SetAction(async (parsed, stop) =>
+        {
+            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            using var opened = cluster;
+            return await OperationDisplay.StartAsync(cluster, view, RebuildParameters.Kind, new(), OperationParameters.Default.RebuildParameters,
+                new(parsed.GetValue(check), parsed.GetValue(force), $"delete the data of every member of {view.Scope}", "rebuild"), terminal, stop)
+                is { } operation ? await OperationDisplay.WaitAsync(new(cluster), operation, terminal, stop) : 0;
+        });
+        return command;
+    }
+
+    private static IEnumerable<string> Lines(string scope, SiteStatus site, string? divergence)
     {
         var here = $"This cluster:   {site.Name}, timeline {site.Timeline}, WAL up to {site.Position}"
             + (site.Replayed.IsValid && site.Replayed < site.Position ? $", replayed up to {site.Replayed}" : "");
@@ -53,6 +70,13 @@ internal static class SiteVerbs
                 var behind = Lsn.Lag(site.Position, remote.Position);
                 yield return $"Remote cluster: {remote.Address}, {(remote.IsWritable ? "primary" : "standby")}, "
                     + $"timeline {remote.Timeline}, WAL up to {remote.Position}";
+                if (divergence is not null)
+                {
+                    yield return "The clusters have diverged. A promotion now would lose every commit that the remote cluster has made since.";
+                    yield return $"{site.Name}: {divergence}.";
+                    break;
+                }
+
                 yield return remote.IsWritable
                     ? $"A promotion now would lose {behind} bytes of WAL and all later writes on the remote primary. "
                         + "To avoid data loss, run demote-cluster there first, then promote-cluster --token here."
@@ -65,7 +89,7 @@ internal static class SiteVerbs
                 {
                     yield return end.IsExceededBy(new((uint)remote.Timeline), remote.Position)
                         ? $"The remote cluster has diverged: it has WAL on timeline {remote.Timeline} that this cluster "
-                            + "never wrote. Re-create the remote cluster."
+                            + "never wrote. Promote the cluster that has the data to keep, then run 'dr rebuild' on the other cluster."
                         : remote.Timeline >= end.Timeline.Value && remote.Position > end.ShutdownLsn
                         ? "The remote cluster has all commits that this cluster acknowledged."
                         : "The remote cluster does not yet have all commits that this cluster acknowledged. "

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -33,11 +34,15 @@ internal static class SwitchoverVerbs
             Description =
             "Dry run: check the preconditions and show warnings. Exit with 1 if the switchover would be refused"
         };
-        var switchover = new Command("switchover", "Switchover to a replica") { name, ClusterVerb.Group(), site, leader, candidate, scheduled, force, check };
+        var anyReplica = new Option<bool>("--make-synchronous")
+        { Description = "Allow any healthy replica in synchronous mode: make the candidate a synchronous standby first" };
+        var switchover = new Command("switchover", "Switchover to a replica")
+            { name, ClusterVerb.Group(), site, leader, candidate, scheduled, force, check, anyReplica };
         switchover.SetAction((parsed, stop) =>
         {
             var wish = new Wish("switchover", parsed.GetValue(name), parsed.GetValue(leader),
                 parsed.GetValue(candidate), parsed.GetValue(scheduled), parsed.GetValue(force), parsed.GetValue(site));
+            if (parsed.GetValue(anyReplica)) return RunOperationAsync(client, parsed, terminal, wish, parsed.GetValue(check), stop);
             return parsed.GetValue(check) ? CheckAsync(client, parsed, terminal, wish, stop) : RunAsync(client, parsed, terminal, wish, stop);
         });
         root.Subcommands.Add(switchover);
@@ -65,6 +70,17 @@ internal static class SwitchoverVerbs
         var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, wish.ClusterName, cancellation);
         using var opened = cluster;
         return await SwitchoverCheck.RunAsync(cluster, view, wish.Leader, wish.Candidate, wish.Site, terminal, cancellation);
+    }
+
+    private static async Task<int> RunOperationAsync(
+        ClientOptionSet client, ParseResult parsed, Terminal terminal, Wish wish, bool isCheck, CancellationToken cancellation)
+    {
+        if (wish.Scheduled is not (null or "now")) throw new CliException("--make-synchronous cannot be combined with --scheduled.", 2);
+        var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, wish.ClusterName, cancellation);
+        using var opened = cluster;
+        return await OperationDisplay.StartAsync(cluster, view, SwitchoverParameters.Kind, new(wish.Candidate, wish.Site, wish.Leader),
+            OperationParameters.Default.SwitchoverParameters, new(isCheck, wish.Force, $"switch over {view.Scope}", "switchover"), terminal, cancellation)
+            is { } operation ? await OperationDisplay.WaitAsync(new(cluster), operation, terminal, cancellation) : 0;
     }
 
     private static Option<string?> Candidate() => new("--candidate") { Description = "The name of the candidate" };
@@ -299,6 +315,9 @@ internal static class SwitchoverVerbs
 
         var result = answer.Code == ReplyCodes.HandoverUnknown ? "result unknown" : "failed";
         terminal.Output.WriteLine($"{char.ToUpperInvariant(wish.Action[0])}{wish.Action[1..]} {result}, details: {answer.Status}, {answer.Body}");
+        if (wish.IsSwitchover && answer.Status == 412 && view.Members.Any(static m => m.Role is "sync_standby" or "quorum_standby")
+            && view.Members.Any(m => m.Role == "replica" && (m.Name == candidate || (wish.Site is not null && m.Site == wish.Site))))
+            terminal.Error.WriteLine("To switch over to a replica that is not synchronous, add --make-synchronous.");
         return 1; // patronictl ends with 0 here; a script would take it for done.
     }
 

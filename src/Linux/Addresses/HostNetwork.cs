@@ -93,4 +93,11 @@ public static class HostNetwork
         bool IsUp(VirtualAddress address, bool ours) => known.Any(one => one.Address.Address.Equals(address.Address) && (one.IsOurs || !ours));
         return new([.. list.Addresses.Where(address => IsUp(address, false))], [.. list.Addresses.Where(address => IsUp(address, true))]);
     }
+
+    /// <summary>Whether an interface is down or has no carrier. False if the kernel does not answer.</summary>
+    public static bool LacksCarrier(string name)
+    {
+        using var host = new HostAddresses();
+        return host.Find(name) is { HasCarrier: false };
+    }
 }

@@ -19,7 +19,11 @@ internal sealed record KnownAddress(VirtualAddress Address, int Interface, uint 
 /// <param name="Index">Its number.</param>
 /// <param name="HardwareAddress">Its address on the link; empty when it has none.</param>
 /// <param name="HasNeighbours">Whether there are neighbours that ask for addresses: neither loopback nor a tunnel.</param>
-internal sealed record KnownInterface(int Index, byte[] HardwareAddress, bool HasNeighbours);
+internal sealed record KnownInterface(int Index, byte[] HardwareAddress, bool HasNeighbours)
+{
+    /// <summary>Whether the interface is up and has a carrier (IFF_LOWER_UP).</summary>
+    public bool HasCarrier { get; init; }
+}
 
 /// <summary>Messages of rtnetlink(7): what <c>ip address</c> says to the kernel, in the byte order of the machine.</summary>
 internal static class RouteMessage
@@ -31,7 +35,7 @@ internal static class RouteMessage
     private const byte V4 = 2, V6 = 10;
     // Without a test for duplicates: it takes a second, and the former holder has let go. Without a route: a lifetime would end that of the host's own address.
     private const uint NoDuplicateTest = 0x02, NoRoute = 0x200;
-    private const uint FlagLoopback = 8, FlagPointToPoint = 0x10, FlagNoArp = 0x80;
+    private const uint FlagLoopback = 8, FlagPointToPoint = 0x10, FlagNoArp = 0x80, FlagLowerUp = 0x10000;
 
     /// <summary>
     /// Adds the address, or gives the one that is there another lifetime. It is never preferred: connections that the host begins have its own address.
@@ -98,7 +102,8 @@ internal static class RouteMessage
         byte[] hardware = [];
         for (ReadOnlySpan<byte> rest = body[16..]; TryAttribute(ref rest, out ushort kind, out ReadOnlySpan<byte> value);)
             if (kind == LinkAddress) hardware = value.ToArray();
-        return new(BitConverter.ToInt32(body[4..]), hardware, (flags & (FlagLoopback | FlagPointToPoint | FlagNoArp)) == 0 && hardware.Length == 6);
+        return new(BitConverter.ToInt32(body[4..]), hardware, (flags & (FlagLoopback | FlagPointToPoint | FlagNoArp)) == 0 && hardware.Length == 6)
+        { HasCarrier = (flags & FlagLowerUp) != 0 };
     }
 
     private static List<(ushort, byte[])> Names(VirtualAddress address) =>

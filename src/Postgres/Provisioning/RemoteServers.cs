@@ -6,6 +6,7 @@ using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -126,4 +127,21 @@ public static class RemoteServers
             ? (null, error)
             : ((seen.History.Timeline, [.. seen.History.Ancestors.Select(static left => new TimelineFork(left.Timeline, left.SwitchPoint))]), null);
     }
+
+    /// <summary>Asks as the rewind user, because a replication connection cannot read a parameter that may be unset. Null if the query fails.</summary>
+    public static async Task<RemoteSlots?> ReadSlotsAsync(
+        RemoteStatus found, string? slot, Epoch epoch, PostgresSettings settings, TimeSpan limit, CancellationToken cancellation) =>
+        (await LeaderInspection.AskAsync<RemoteSlots>(found.Address, limit, cancellation, async timeout =>
+        {
+            await using LocalServer server = LocalServer.ForRewind(found.Address, settings, limit);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
+            await using NpgsqlCommand command = new($"""
+                SELECT EXISTS (SELECT FROM pg_catalog.pg_replication_slots WHERE slot_name::text = $1),
+                  pg_catalog.current_setting('{RemotePrimary.SlotParameter}', true)
+                """, connection);
+            command.Parameters.Add(new NpgsqlParameter<string> { TypedValue = slot ?? "" });
+            await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(timeout.Token);
+            await reader.ReadAsync(timeout.Token);
+            return (new(epoch, found.IsWritable, reader.GetBoolean(0), await reader.IsDBNullAsync(1, timeout.Token) ? null : reader.GetString(1)), null);
+        })).Answer;
 }

@@ -43,12 +43,13 @@ public static class ForceNewCluster
             throw NoLog(directory.Files.Path);
         }
 
-        var identity = meta.Identity.IsKnown
-            ? meta.Identity with { Generation = meta.Identity.Generation + 1 }
-            : new GroupIdentity(Guid.NewGuid(), 1);
+        GroupIdentity identity;
         var member = ClusterMemberId.FromEndPoint(self);
         try
         {
+            identity = meta.Identity.IsKnown
+                ? meta.Identity with { Generation = Math.Max(meta.Identity.Generation, GenerationMark.Load(directory.Files, meta.Identity)) + 1 }
+                : new GroupIdentity(Guid.NewGuid(), 1);
             // The member list comes last: without it in the log, a crash before leaves the old group.
             await using var store = LogStore.Open(directory.Files, new LogStoreOptions(), member);
             await store.OpenTermAsync();

@@ -154,7 +154,7 @@ public sealed partial class RaftNode
     /// <summary>The followers first, so that none of them is ahead of the target when the leader resigns.</summary>
     private async Task AskToStandAsideAsync(EndPoint leader, EndPoint target, CancellationToken cancellation)
     {
-        var followers = Members.Where(member => !member.Equals(target) && !member.Equals(leader));
+        var followers = Members.Except([target, leader, .. SilentVoters]);
         await Task.WhenAll(followers.Select(AskAsync));
         await AskAsync(leader);
 

@@ -54,6 +54,12 @@ public sealed partial class RaftNode
         var collector = new RequestCollector(SelfEndPoint, client, new Requests(this));
         while (!token.IsCancellationRequested && !wantsFeed && cluster is { } current)
         {
+            if (NewerGeneration > 0)
+            {
+                await LeaveOldGenerationAsync();
+                break;
+            }
+
             var wasLed = leadership.Leader is not null;
             Look(current);
             KeepConnections(current, collector);

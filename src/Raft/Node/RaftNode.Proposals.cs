@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Net;
 using DotNext.Net.Cluster.Consensus.Raft;
@@ -277,6 +278,8 @@ public sealed partial class RaftNode
             => node.AnswerNonVoterAsync(kind, request, cancellation);
 
         public byte[] ReadFile(long number, long offset) => node.ReadSharedFile(number, offset);
+
+        public Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation) => node.ProbeAsync(cancellation);
 
         public void Move(string transport) => node.Order(node.Find(transport));
 

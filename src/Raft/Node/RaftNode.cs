@@ -50,7 +50,7 @@ public sealed partial class RaftNode : IAsyncDisposable
         this.logger = logger;
         transport = Wanted;
         wantsVote = options.WantsVote;
-        dialer = new PeerDialer(options.SelfEndPoint, tls, () => HandshakeIdentity, contacts, Wanted.BeginsWithHttp);
+        dialer = new PeerDialer(options.SelfEndPoint, tls, () => HandshakeIdentity, contacts, Wanted.BeginsWithHttp) { Refused = NoteGeneration };
         client = new PeerRequestClient(dialer);
         news = new CommitNews(options.ElectionTimeoutUpper, stopping.Token);
         NodeKey = NodeKey.Of(options.Security);
@@ -67,9 +67,10 @@ public sealed partial class RaftNode : IAsyncDisposable
 
     /// <summary>
     /// A new voter belongs to the generation that invited it. Until it has applied the Raft log, it would otherwise accept a node that
-    /// force-new-cluster left behind, and could give that node a quorum.
+    /// force-new-cluster left behind, and could give that node a quorum. A node that was left behind passes the news on to its old group.
     /// </summary>
-    private GroupIdentity HandshakeIdentity => invitedTo is { Value: var group } && group.Generation > Generation ? group : meta.Identity;
+    private GroupIdentity HandshakeIdentity => NewerGeneration > 0 ? meta.Identity with { Generation = NewerGeneration }
+        : invitedTo is { Value: var group } && group.Generation > Generation ? group : meta.Identity;
 
     /// <summary>This node's address in the group.</summary>
     public EndPoint SelfEndPoint => options.SelfEndPoint;
@@ -262,6 +263,7 @@ public sealed partial class RaftNode : IAsyncDisposable
     {
         // The directory's identity is durable before anybody hears of it.
         meta.Write();
+        newerGeneration = GenerationMark.Load(directory.Files, meta.Identity);
         listener = PeerListener.Start(options.BindEndPoint, tls, () => HandshakeIdentity, contacts, new Requests(this), logger, options.SharesApiPort);
         await EnsureLogAsync(cancellation);
         var self = ClusterMemberId.FromEndPoint(SelfEndPoint);
@@ -307,6 +309,12 @@ public sealed partial class RaftNode : IAsyncDisposable
     {
         try
         {
+            if (NewerGeneration > 0)
+            {
+                NoteSuperseded();
+                return;
+            }
+
             await PeerTrust.RequireAsync([.. Members.Where(member => !member.Equals(SelfEndPoint))], options.Security, client, stopping.Token);
             if (!wantsFeed)
             {

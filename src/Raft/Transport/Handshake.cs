@@ -31,6 +31,9 @@ internal enum HandshakeAnswer : byte
 internal sealed class HandshakeRefusedException(HandshakeAnswer answer, string message) : IOException(message)
 {
     public HandshakeAnswer Answer { get; } = answer;
+
+    /// <summary>The group and the generation of the other node.</summary>
+    public GroupIdentity Theirs { get; init; }
 }
 
 /// <summary>
@@ -105,7 +108,8 @@ internal sealed record Hello(ConnectionPurpose Purpose, GroupIdentity Identity, 
                     + "does not: raft.transport must be the same on all nodes.",
             HandshakeAnswer.OtherVersion => $"{peer} uses a different version of the Raft handshake. Upgrade the older agent.",
             _ => $"{peer} is not ready yet.",
-        });
+        })
+        { Theirs = theirs };
     }
 
     /// <summary>Unknown identities are accepted: a new node learns its group from the log.</summary>

@@ -13,6 +13,9 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
 {
     private readonly UnfinishedHandshakes unfinished = new();
 
+    /// <summary>Called with a peer that passed authentication and then refused the connection, and with the peer's group.</summary>
+    public Action<EndPoint, GroupIdentity>? Refused { get; init; }
+
     public async ValueTask<ConnectionContext> ConnectAsync(EndPoint endpoint, CancellationToken cancellation = default)
     {
         var (stream, local) = await DialAsync(endpoint, ConnectionPurpose.Consensus, cancellation);
@@ -114,7 +117,12 @@ internal sealed class PeerDialer(EndPoint self, PeerTls? tls, Func<GroupIdentity
             await new Hello(purpose, own, self).SendAsync(stream, cancellation);
             await Hello.ReceiveAnswerAsync(stream, peer, own, cancellation);
         }
-        catch (IOException e) when (e is not HandshakeRefusedException && tls?.IsOfOwnAuthority is { } isOfOwnAuthority)
+        catch (HandshakeRefusedException refusal)
+        {
+            Refused?.Invoke(peer, refusal.Theirs);
+            throw;
+        }
+        catch (IOException e) when (tls?.IsOfOwnAuthority is { } isOfOwnAuthority)
         {
             // With TLS 1.3 a caller is through before the other side has judged its certificate, and hears of the refusal only here.
             if (isOfOwnAuthority)

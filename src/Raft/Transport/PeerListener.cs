@@ -232,7 +232,7 @@ internal sealed partial class PeerListener : IAsyncDisposable
     {
         HandshakeAnswer.OtherGroup => "that node belongs to another Raft group; check its Raft addresses",
         HandshakeAnswer.OtherGeneration =>
-            "one of the two nodes has not joined the group that force-new-cluster created. This is normal during a join; if it repeats, see docs/membership.md",
+            "force-new-cluster left one of the two nodes behind. That node stops its primary, and must join again; see docs/membership.md",
         HandshakeAnswer.OtherTransport => "that node uses another transport; raft.transport must be the same on all nodes",
         _ => "that node uses a different version of the Raft handshake; upgrade the older agent",
     };

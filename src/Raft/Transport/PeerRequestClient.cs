@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
@@ -48,6 +49,13 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
     {
         var answer = await AskAsync(peer, [(byte)RequestKind.Identity], cancellation);
         return NodeFacts.Decode(new ByteReader(answer).Block());
+    }
+
+    /// <summary>See <see cref="IPeerRequests.ProbeAsync"/>.</summary>
+    public async Task<ImmutableHashSet<string>> ProbeAsync(EndPoint peer, CancellationToken cancellation)
+    {
+        var answer = await AskAsync(peer, [(byte)RequestKind.Probe], cancellation);
+        return [.. new ByteReader(answer).Text().Split(' ', StringSplitOptions.RemoveEmptyEntries)];
     }
 
     public async Task InviteAsync(EndPoint peer, GroupIdentity group, CancellationToken cancellation)

@@ -119,6 +119,9 @@ internal static class PeerRequestServer
                 answer.Raw(await Task.Run(() => requests.ReadFile(
                     BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]), BinaryPrimitives.ReadInt64LittleEndian(request.Span[9..])), cancellation));
                 break;
+            case RequestKind.Probe when sameGroup:
+                answer.Text(string.Join(' ', await requests.ProbeAsync(cancellation)));
+                break;
             case RequestKind.Standing:
                 answer.Raw(new Standing(StandingKind.OtherGroup).Encode());
                 break;

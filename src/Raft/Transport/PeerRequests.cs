@@ -21,6 +21,7 @@ internal enum RequestKind : byte
     ChangeVote = 13,
     PassOn = 14,
     ReadFile = 15,
+    Probe = 16,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -164,6 +165,9 @@ internal interface IPeerRequests
 
     /// <summary>A part of a file that this node offers; see <c>RaftNode.SharedFile</c>.</summary>
     byte[] ReadFile(long number, long offset);
+
+    /// <summary>The other voters that answer this node now.</summary>
+    Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation);
 
     /// <summary>The leader moves the group to another transport.</summary>
     void Move(string transport);

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -140,6 +141,7 @@ public static partial class ClusterStateMachine
                 WalSource = ElectionRules.WalSource(context.State, vacancy, winner),
             });
         NoteWinner(context, winner);
+        NotePlacement(context, vacancy);
         if (context.State.Sync.Leader is not null) context.MoveSyncSet(SyncSetTrigger.Elect, () => TakenOver(context, winner));
         if (context.State.Handover is { } request && IsSettledBy(request, vacancy, winner.Node))
             context.MoveHandover(HandoverTrigger.Elect, null, new HandoverCleared(request.RequestIndex, Why.CandidateElected.Of(winner.Node)));
@@ -187,4 +189,14 @@ public static partial class ClusterStateMachine
         new(holder, new(context.State.Generation, context.Index), context.State.Settings.TtlMs, context.Index, grantedBy, false, false, lastLsn, [],
             ImmutableSortedSet<NodeName>.Empty)
         { RenewedUnixMs = context.UnixMs };
+
+    /// <summary>The return to <c>preferred_site</c> must not undo an operator's choice. A switchover within another operation is no such choice.</summary>
+    private static void NotePlacement(ApplyContext context, Vacancy vacancy)
+    {
+        ClusterState state = context.State;
+        if (state.Settings.Sites.Preferred is null) return;
+        bool isChosen = state.Handover is { } request && vacancy.Candidate == state.Leader
+            && (state.Operation is not { } running || running.StepIndex != request.RequestIndex || running.Kind == Operation.Switchover);
+        context.State = state with { IsPlacedByOperator = SiteChoice.IsAway(state) && (isChosen || state.IsPlacedByOperator) };
+    }
 }

@@ -48,7 +48,11 @@ public static partial class ClusterStateMachine
         if (context.State.Leadership is Led led && next.SynchronousFastFailover != context.State.Settings.SynchronousFastFailover)
             WithdrawPledges(context, led, led.Lease.Holder);
         ConfigDocument before = context.State.Config;
-        context.State = context.State with { Config = changed };
+        context.State = context.State with
+        {
+            Config = changed,
+            IsPlacedByOperator = context.State.IsPlacedByOperator && next.Sites.Preferred == before.Settings.Sites.Preferred,
+        };
         KeepVersion(context, before);
         context.Record(rule, new ConfigChanged(context.Index,
             Limits.Brief(context.State.FeatureLevel < FeatureLevels.AuditLevel ? change : WithoutPasswords(change))));

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Lifecycle;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -30,6 +31,19 @@ public static partial class ClusterStateMachine
         Epoch epoch = BeginTerm(context, ClusterTrigger.LeaveRemote);
         AddPendingPromotion(context, new(context.State.Leader!.Value, null));
         context.Record("cluster.leave-remote", new FollowingEnded(context.State.Leader!.Value, epoch));
+        if (context.State.FeatureLevel >= FeatureLevels.CrossSiteLevel) RestartFeeds(context);
+    }
+
+    /// <summary>
+    /// Logical slots do not pass between clusters. With a token, the demoted cluster has waited for its consumers, so even a slot
+    /// that this cluster had earlier is created again. Without a token such a slot stays lost, and its consumer gets an error.
+    /// </summary>
+    private static void RestartFeeds(ApplyContext context)
+    {
+        if (context.State.Operation is { Kind: Operation.Promotion } promotion && SettingJson.ParseObject(promotion.Parameters, [])?["token"] is SettingScalar)
+            SetFeeds(context, []);
+        foreach (string feed in context.State.Settings.LogicalSlotNames.Except(context.State.Feeds ?? []))
+            context.Record("slot.ended", new SlotEnded(context.State.Leader!.Value, feed, SlotFate.Restarted));
     }
 
     /// <summary>
@@ -48,8 +62,11 @@ public static partial class ClusterStateMachine
     private static Outcome Follow(ApplyContext context, FollowRemote c)
     {
         if (context.Ask(ClusterTrigger.FollowRemote) is { } refusal) return refusal;
+        // A standby cluster keeps no parent timelines, so these are the cluster's own promotions.
+        TimelineId? firstOwn = context.State.FeatureLevel < FeatureLevels.CrossSiteLevel ? null
+            : context.State.Lineage.FirstOrDefault(static promotion => promotion.ParentTimeline.IsKnown)?.Timeline;
         context.MoveFollowing(FollowingTrigger.Begin,
-            context.State.Following! with { HasBegun = true, LastTimeline = c.Timeline, ShutdownLsn = c.ShutdownLsn });
+            context.State.Following! with { HasBegun = true, LastTimeline = c.Timeline, ShutdownLsn = c.ShutdownLsn, FirstOwnTimeline = firstOwn });
         // What was written holds from now on: whoever would take it back must have seen that, and every node takes its settings anew.
         context.State = context.State with { Config = new(context.State.Config.Json, context.Index) };
         Epoch epoch = BeginTerm(context, ClusterTrigger.FollowRemote);

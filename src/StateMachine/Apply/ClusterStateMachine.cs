@@ -71,7 +71,7 @@ public static partial class ClusterStateMachine
         CommandTag.ReportBlocked => Blocked(context, (ReportBlocked)c),
         CommandTag.AppendHistory => AppendHistory(context, (AppendHistory)c),
         CommandTag.SetFailsafeTopology => SetFailsafe(context, (SetFailsafeTopology)c),
-        CommandTag.RegisterPeer or CommandTag.RegisterPeerWithVote => Register(context, (RegisterPeer)c),
+        CommandTag.RegisterPeer or CommandTag.RegisterPeerWithVote or CommandTag.RegisterPeerWithSite => Register(context, (RegisterPeer)c),
         CommandTag.RemovePeer or CommandTag.RemoveStoppedPeer => Remove(context, (RemovePeer)c),
         CommandTag.RaiseFeatureLevel => RaiseLevel(context, (RaiseFeatureLevel)c),
         CommandTag.RaiseGeneration => RaiseGeneration(context, (RaiseGeneration)c),

@@ -43,7 +43,11 @@ internal static class OperationHandlers
             ImmutableArray<MemberTask> tasks = next.Step.Tasks.Replace(task, task with { State = c.State, Reason = Limits.Brief(c.Reason), Result = c.Result });
             next = next with { Version = context.Index, Step = next.Step with { Tasks = tasks } };
         }
-        return context.MoveOperation(OperationTrigger.Report, next, null) ?? ApplyInner(context, c.Touch, null);
+        if (context.MoveOperation(OperationTrigger.Report, next, null) is { } refusal) return refusal;
+        // The timelines that the cluster wrote before its demotion went with the standby leader's data.
+        if (c.State is TaskState.Begun or TaskState.Done && context.State.RebuildsLeader)
+            context.State = context.State with { Following = new(context.State.Following!.RequestIndex) { HasBegun = true } };
+        return ApplyInner(context, c.Touch, null);
     }
 
     /// <summary>Ends the running operation; the refusal, or null.</summary>

@@ -158,6 +158,7 @@ public static class CommandCodec
         CommandTag.ClaimReclone => ClaimReclone.Read(ref r),
         CommandTag.ReportDiscardedWal => ReportDiscardedWal.Read(ref r),
         CommandTag.RegisterPeerWithVote => RegisterPeer.ReadWithVote(ref r),
+        CommandTag.RegisterPeerWithSite => RegisterPeer.ReadWithSite(ref r),
         CommandTag.StartOperation => StartOperation.Read(ref r),
         CommandTag.AdvanceOperation => AdvanceOperation.Read(ref r),
         CommandTag.EndOperation => EndOperation.Read(ref r),

@@ -14,17 +14,25 @@ public sealed record RegisterPeer(Peer Peer) : Command
     /// </summary>
     public bool SetsVote { get; init; }
 
-    internal override CommandTag Tag => SetsVote || Peer.IsNonVoter ? CommandTag.RegisterPeerWithVote : CommandTag.RegisterPeer;
+    internal override CommandTag Tag =>
+        Peer.Site is not null ? CommandTag.RegisterPeerWithSite : SetsVote || Peer.IsNonVoter ? CommandTag.RegisterPeerWithVote : CommandTag.RegisterPeer;
 
     internal override void Write(WireWriter w)
     {
         w.Node(Peer.Name).Text(Peer.RaftAddress).Text(Peer.ApiUrl).Byte((byte)Peer.Kind);
-        if (Tag == CommandTag.RegisterPeerWithVote) w.Bool(Peer.IsNonVoter).Bool(SetsVote);
+        if (Tag != CommandTag.RegisterPeer) w.Bool(Peer.IsNonVoter).Bool(SetsVote);
+        if (Peer.Site is { } site) w.Text(site);
     }
 
     internal static RegisterPeer Read(ref WireReader r) => new(new Peer(r.Node(), r.Text(), r.Text(), r.Enum<PeerKind>()));
 
     internal static RegisterPeer ReadWithVote(ref WireReader r) => new(Read(ref r).Peer with { IsNonVoter = r.Bool() }) { SetsVote = r.Bool() };
+
+    internal static RegisterPeer ReadWithSite(ref WireReader r)
+    {
+        RegisterPeer read = ReadWithVote(ref r);
+        return read with { Peer = read.Peer with { Site = r.Text() } };
+    }
 }
 
 /// <summary>Forget a voter and its member record.</summary>

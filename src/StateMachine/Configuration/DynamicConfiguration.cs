@@ -88,6 +88,9 @@ public sealed record DynamicConfiguration
     /// <summary>Number of synchronous standbys wanted.</summary>
     public int SynchronousNodeCount { get; private init; } = 1;
 
+    /// <inheritdoc cref="SiteSettings"/>
+    public SiteSettings Sites { get; private init; }
+
     /// <summary>Without quorum stay primary while all members answer.</summary>
     public bool FailsafeMode { get; private init; }
 
@@ -111,6 +114,13 @@ public sealed record DynamicConfiguration
 
     /// <summary>Whether the standbys that may lead have copies of logical slots. Without it nothing at all is done for any.</summary>
     public bool CopiesLogicalSlots { get; private init; }
+
+    /// <summary>The names of the permanent logical slots that a primary keeps.</summary>
+    public IEnumerable<string> LogicalSlotNames =>
+        PermanentSlots.Where(slot => CopiesLogicalSlots && slot is { IsLogical: true, ClusterType: not "standby" }).Select(static slot => slot.Name);
+
+    /// <summary>The slot that the cluster used when it last was a standby cluster, or null.</summary>
+    public string? RememberedSlot => Postgresql.Parameters.GetValueOrDefault(RemotePrimary.SlotParameter) is { Length: > 0 } name ? name : null;
 
     /// <summary>Whether an election prefers who has ready copies of the logical slots even to who has more WAL.</summary>
     public bool RequiresLogicalSlots { get; private init; }
@@ -206,6 +216,7 @@ public sealed record DynamicConfiguration
             SynchronousModeStrict = SettingReader.Boolean(d["synchronous_mode_strict"]) ?? false,
             SynchronousFastFailover = SettingReader.Boolean(d["synchronous_fast_failover"]) ?? false,
             SynchronousNodeCount = Math.Max(1, Int(d["synchronous_node_count"], 1)),
+            Sites = SiteSettings.Read(d),
             FailsafeMode = SettingReader.Boolean(d["failsafe_mode"]) ?? false,
             CheckTimeline = SettingReader.Boolean(d["check_timeline"]) ?? false,
             Pause = SettingReader.Boolean(d["pause"]) ?? false,

@@ -19,13 +19,20 @@ public static partial class DynamicConfigurationRules
         CheckSlots(document, problems, featureLevel);
         CheckWalKeepSize(document, problems);
         // Earlier versions refuse the key, also with an empty value, and every member must come to the same result.
-        if (featureLevel < FeatureLevels.StallsLevel && document.Entries.Any(static entry => entry.Key == "primary_stall_timeout"))
+        foreach (SettingEntry entry in document.Entries)
         {
-            problems.Add(new("primary_stall_timeout", $"needs feature level {FeatureLevels.StallsLevel}: upgrade all members first",
-                ConfigurationProblemKind.UnknownKey, 0, null));
+            if (LevelOf(entry.Key) is var level && featureLevel < level)
+                problems.Add(new(entry.Key, $"needs feature level {level}: upgrade all members first", ConfigurationProblemKind.UnknownKey, 0, null));
         }
         if (featureLevel >= FeatureLevels.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
     }
+
+    private static int LevelOf(string key) => key switch
+    {
+        "primary_stall_timeout" => FeatureLevels.StallsLevel,
+        "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,
+        _ => 0,
+    };
 
     /// <summary>What PostgreSQL would get wrong: a standby with such a setting does not start.</summary>
     private static void CheckStandbyCluster(SettingMap section, ICollection<ConfigurationProblem> problems)

@@ -9,6 +9,9 @@ public sealed record RemotePrimary
     /// <summary>PostgreSQL's default, which libpq takes where no port is given.</summary>
     public const int DefaultPort = 5432;
 
+    /// <summary>The PostgreSQL parameter in which a promotion stores <see cref="SlotName"/>. PostgreSQL accepts any name with a dot.</summary>
+    public const string SlotParameter = "patroni_raft.remote_slot";
+
     /// <summary>
     /// What stands for it where a member is named as the source of WAL. No node can have this name, because names of nodes have no slash.
     /// </summary>

@@ -33,6 +33,7 @@ public static class NodeDecisions
         new("Another host uses the data directory.", FencingDecisions.TakenDirectory),
         new("The data directory belongs to another cluster.", ReadinessDecisions.ForeignData),
         new("PostgreSQL may accept writes without a lease, or processes outlived the postmaster.", FencingDecisions.Fencing),
+        new("The Raft group was replaced by `raft force-new-cluster` on another node.", ReadinessDecisions.Superseded),
         new("An operation, such as a start or a clone, is in progress.", ReadinessDecisions.Busy),
         new("The agent has not caught up with the Raft log yet.", ReadinessDecisions.NotCurrent),
         new("The agent is shutting down and has no quorum to release its lease.", ShutdownDecisions.Unheard),

@@ -10,6 +10,7 @@ using Patroni.Raft.StateMachine.Poolers;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.StandbyCluster;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -124,6 +125,7 @@ internal static class OperatorDecisions
     private static Decision RequestedClone(NodeView view)
     {
         const string reason = "an operator requested a re-clone";
+        if (view.State.Leader == view.Self && view.RequestedBy is not null && view.State.RebuildsLeader) return RebuildDecisions.Begin(view);
         if (view.State.Leader == view.Self) return RefuseClone("I am the leader, can not reinitialize");
         if (view.State.Leadership is not Led led || led.Lease.Epoch.Generation != view.State.Generation)
             return RefuseClone("Cluster has no leader, can not reinitialize");

@@ -102,4 +102,23 @@ public static class ReadinessDecisions
                 $"disconnecting replication: this replica receives timeline {WalOrigin.NewestTimeline(view.Data, view.Server)} instead of timeline {view.Observed.Directory.FollowMark!.Timeline}, and cannot reach "
                     + "the Raft group to verify the promotion")
         : Decision.Wait(NodeRule.RaftCatchingUp, "waiting for a quorum of the Raft group");
+
+    /// <summary>
+    /// The new group has a primary of its own, so no lease of the old group counts. An operator created that group later than
+    /// any cluster pause that the old group recorded.
+    /// </summary>
+    internal static Decision? Superseded(NodeView view)
+    {
+        if (view.Observed.Raft.NewerGeneration is not (> 0 and var generation)) return null;
+        string reason = $"'raft force-new-cluster' created generation {generation} of this cluster without this node, so PostgreSQL must not accept writes "
+            + "here. The data is kept. Save the rows that only this node has, then empty both data directories and join again (docs/membership.md)";
+        if (view.Observed.Action.Running is ActionKind.StartPrimary or ActionKind.Promote or ActionKind.Restart && view.MayBeWritable)
+            return Decision.Do(NodeRule.RaftSuperseded, reason, new CancelAction(), new Fence());
+        if (view.Server is not ServerStopped && (view.MayBeWritable || ServerFacts.RunsAsPrimary(view.Server)))
+            return Decision.Do(NodeRule.RaftSuperseded, reason, new Fence());
+        if (view.Observed.Agent.ShutdownRequested) return view.IsBusy ? null : ShutdownDecisions.StopThenEnd(view, NodeRule.ShutdownNotCurrent, reason);
+        return view.Request.Kind == NodeRequest.None
+            ? Decision.Wait(NodeRule.RaftSuperseded, reason)
+            : Decision.Do(NodeRule.RaftSuperseded, reason, new RefuseRequest(reason));
+    }
 }

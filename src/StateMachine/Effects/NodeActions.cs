@@ -89,6 +89,9 @@ public sealed record StopAction(bool ForHandover) : NodeAction
     /// </summary>
     public bool IsDemotion { get; init; }
 
+    /// <summary>Whether the stop fails unless the consumers of the permanent logical slots have confirmed all changes.</summary>
+    public bool AwaitsConsumers { get; init; }
+
     /// <summary>Whether the major version changes afterwards. The stop then fails unless all WAL is archived.</summary>
     public bool IsForUpgrade { get; init; }
 
@@ -134,7 +137,7 @@ public sealed record RewindAction(NodeName Leader, DataPermit Permit) : NodeActi
 public sealed record CloneAction(NodeName Source) : NodeAction
 {
     /// <inheritdoc/>
-    public override NodeName? CopiedLeader => FromReplica ? null : Source;
+    public override NodeName? CopiedLeader => FromReplica || RemotePrimary.Is(Source) ? null : Source;
     /// <summary>What is marked when it is done.</summary>
     public FollowMark? Mark { get; init; }
     /// <summary>Whether the source is itself a replica, whose WAL is only as well known as its own mark says.</summary>

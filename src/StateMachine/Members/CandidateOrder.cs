@@ -21,6 +21,7 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
         (static (order, one) => order.PutsSlotsFirst && order.LacksSlots(one) ? 0 : 1, static (_, _) => Why.FeedsNotReady.Of()),
         (static (_, one) => ((Lsn)one.EndOfWal).Value, static (best, other) => Why.BehindWinner.Of(Lsn.Lag(other.EndOfWal, best.EndOfWal))),
         (static (order, one) => order.LacksSlots(one) ? 0 : 1, static (_, _) => Why.FeedsNotReady.Of()),
+        (static (order, one) => order.LacksCarrier(one) ? 0 : 1, static (_, _) => Why.NoCarrier.Of()),
         (static (order, one) => -order.ReplayClass(one), static (_, _) => Why.ReplayBehind.Of()),
         (static (order, one) => order.IsInLeadersSite(one) ? 1 : 0, static (_, _) => Why.OtherSite.Of()),
         (static (_, one) => one.FailoverPriority, static (best, other) => Why.PriorityBelowWinner.Of(other.FailoverPriority, best.FailoverPriority)),
@@ -42,6 +43,8 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
     /// <summary>Grows by one each time the unreplayed WAL doubles, so that similar amounts usually count as equal.</summary>
     private long ReplayClass(Stand one) =>
         Has(FeatureLevels.ReplayLevel) && one.ReplayLsn.IsValid ? 64 - long.LeadingZeroCount(Lsn.Lag(one.ReplayLsn, one.EndOfWal) / UsualReplayBytes) : 0;
+
+    private bool LacksCarrier(Stand one) => Has(FeatureLevels.CrossSiteLevel) && Fitness.LacksCarrier(state, one.Node);
 
     private bool IsInLeadersSite(Stand one) =>
         Has(FeatureLevels.SitesLevel) && leader is { } name && TagsOf(name).Site is { } site && TagsOf(one.Node).Site == site;

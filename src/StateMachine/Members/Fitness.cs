@@ -39,6 +39,10 @@ public static class Fitness
         : report.WatchdogFailed ? "not watchdog capable"
         : null;
 
+    /// <summary>Whether the member reports that its interface for the virtual IP has no carrier.</summary>
+    internal static bool LacksCarrier(ClusterState state, NodeName? node) =>
+        node is { } name && state.Members.GetValueOrDefault(name)?.Report.Problems.Items.Any(static one => one.Code == ProblemCodes.NoCarrier) == true;
+
     /// <summary>Whether an operator fenced the node.</summary>
     public static bool IsFenced(ClusterState state, NodeName node) => state.Members.GetValueOrDefault(node) is { Fence: not null };
 

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
 
@@ -58,6 +59,10 @@ public sealed record NodeMemory
     public WaitTracker? Wait { get; init; }
     /// <summary>The progress of the running operation, on the Raft leader.</summary>
     public OperationProgress? Operation { get; init; }
+    /// <summary>On the Raft leader: the switchover that it starts if the reason lasts.</summary>
+    public AutomaticSwitchover? Switchover { get; init; }
+    /// <summary>On a primary that is to be demoted: the WAL position that its logical consumers must confirm first.</summary>
+    public (long SinceMs, Lsn Position)? DemotionMark { get; init; }
     /// <summary>What the user's callbacks were told.</summary>
     public CallbackWatch Callbacks { get; init; } = CallbackWatch.None;
     /// <summary>Number of the last proposal.</summary>

@@ -133,6 +133,7 @@ public static class EventSentences
         SyncReason.Maintenance => "put into node maintenance",
         SyncReason.Drained => "drained for a rolling restart",
         SyncReason.Fenced => "manually fenced",
+        SyncReason.Site => "not in a site that synchronous_cross_site chooses",
         SyncReason.CannotLead => "replaced by a standby that was eligible for failover",
         SyncReason.AmbiguousName => "several connections used its name as application_name",
         SyncReason.OtherData => "its data directory was replaced or unreadable",
@@ -147,7 +148,8 @@ public static class EventSentences
         SlotFate.Dropped => "was dropped",
         SlotFate.Lost => "was lost: PostgreSQL removed WAL that its consumer had not fetched (max_slot_wal_keep_size)",
         SlotFate.Unproven =>
-            "was behind its consumer or not yet verified at the promotion: the consumer may get an error or miss changes",
+            "may have been behind its consumer, or not yet verified, at the promotion: the consumer may get an error, miss changes, or have discarded changes",
+        SlotFate.Restarted => "begins at the promotion of this standby cluster: the consumer misses any change that it did not read from the remote cluster",
         _ => "was dropped, because the slot was inactive and its retained WAL would have filled the disk",
     };
 

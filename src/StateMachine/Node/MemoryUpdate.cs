@@ -37,6 +37,8 @@ internal static class MemoryUpdate
             Disks = known.Disks.Observe(world.Directory.DiskProbe, world.Raft.DiskProbe, now, world.State.Settings.TtlMs,
                 StallLimits.LimitMs(world)),
             Operation = world.Raft.LeadsGroup ? OperationProgress.Observe(known.Operation, new(world.State, world.UnixNowMs)) : null,
+            Switchover = AutomaticSwitchover.Observe(known.Switchover, world),
+            DemotionMark = world.State.Following is { HasBegun: false } && server is PrimaryServer primary ? known.DemotionMark ?? (now, primary.WriteLsn) : null,
             Clients = known.Clients.Observe(world.State, now),
         };
     }

@@ -48,6 +48,8 @@ public sealed partial class NodeCore
             if (view is { StateIsCurrent: true, State.Operation: not null }
                 && !seen.Raft.UnderWay.Any(static command => command is AdvanceOperation or EndOperation)
                 && OperationRules.Due(new(view.State, view.UnixNowMs) { Progress = view.Memory.Operation }) is { } move) outbox.Post(move);
+            if (view.Memory.Switchover is { } switchover && !seen.Raft.UnderWay.Any(static command => command is StartOperation)
+                && switchover.Due(view.State, view.NowMs, view.UnixNowMs) is { } start) outbox.Post(start);
         }
         Decision decision = NodeDecisions.Decide(view);
         (ImmutableArray<Effect> effects, bool adopts) = PostDecided(outbox, view, decision.Effects);

@@ -80,6 +80,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
             effects.Add(new AskForHorizons(lease.Epoch, FeedCascades.Relays(View.Observed, View.Server).Add(lease.Holder), unproven));
         effects.Add(new ProbeLeader(StallRules.TargetOf(View.Observed)));
         if (View.StateIsCurrent && RestoreCommandRules.ProbeDue(View) is { } file) effects.Add(new ProbeArchive(file, RestoreCommandRules.ProbeLimitMs));
+        if (RemoteSlotRules.NeedsLook(View)) effects.Add(new LookAtRemoteSlots());
         if (NeedsLook()) effects.Add(new LookAgain());
     }
 

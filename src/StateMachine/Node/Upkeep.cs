@@ -78,3 +78,6 @@ public sealed record ProbeArchive(SegmentRange File, long LimitMs) : Upkeep;
 /// <summary>Suspend or resume the running server's <c>restore_command</c>, by a reload.</summary>
 /// <param name="IsSuspended">Whether to suspend it.</param>
 public sealed record SuspendRestore(bool IsSuspended) : Upkeep;
+
+/// <summary>Ask a remote server for <see cref="Observations.RemoteSlots"/>, beside everything else.</summary>
+public sealed record LookAtRemoteSlots : Upkeep;

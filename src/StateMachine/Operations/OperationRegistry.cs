@@ -17,6 +17,10 @@ internal static class OperationRegistry
         new UpgradePlanner(onlyChecks: false),
         new UpgradeRollbackPlanner(),
         new UpgradeFinishPlanner(),
+        new SwitchoverPlanner(SwitchoverParameters.Kind),
+        new SwitchoverPlanner(SwitchoverParameters.SiteReturn),
+        new SwitchoverPlanner(SwitchoverParameters.VipMove),
+        new RebuildPlanner(),
     ];
 }
 
@@ -36,4 +40,6 @@ internal static class OperationRegistry
 [JsonSerializable(typeof(UpgradeParameters))]
 [JsonSerializable(typeof(UpgradeRollbackParameters))]
 [JsonSerializable(typeof(UpgradeFinishParameters))]
+[JsonSerializable(typeof(SwitchoverParameters))]
+[JsonSerializable(typeof(RebuildParameters))]
 public sealed partial class OperationParameters : JsonSerializerContext;

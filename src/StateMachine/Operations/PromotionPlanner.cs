@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -14,7 +15,7 @@ namespace Patroni.Raft.StateMachine.Operations;
 public sealed record PromotionParameters(string? Token = null, bool Force = false, double? Timeout = null)
 {
     /// <summary>The kind of the operation.</summary>
-    public const string Kind = "promote-cluster";
+    public const string Kind = Operation.Promotion;
 
     /// <summary>In the result of a successful promotion, this text precedes a warning.</summary>
     public const string WarningMark = ". Warning: ";
@@ -24,12 +25,20 @@ public sealed record PromotionParameters(string? Token = null, bool Force = fals
 internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>(OperationParameters.Default.PromotionParameters)
 {
     private const string CatchUp = "catch-up", CheckRemote = "check-remote", CheckArchive = "check-archive", Promote = "promote";
+    private const long FeedsMs = 30_000;
 
     public override string Kind => PromotionParameters.Kind;
 
     public override bool IsUrgent => true;
 
-    public static PatchConfig LeaveRemote(ClusterState state) => new("""{"standby_cluster":null}""", state.Config.Version);
+    /// <summary>Removes <c>standby_cluster</c>, and remembers its slot for the next demotion. A slot name needs no escaping.</summary>
+    private static PatchConfig LeaveRemote(ClusterState state)
+    {
+        string? slot = state.Config.Settings.Remote?.SlotName;
+        string parameters = slot == state.Config.Settings.RememberedSlot ? ""
+            : $",\"postgresql\":{{\"parameters\":{{\"{RemotePrimary.SlotParameter}\":{(slot is null ? "null" : $"\"{slot}\"")}}}}}";
+        return new($"{{\"standby_cluster\":null{parameters}}}", state.Config.Version);
+    }
 
     public override bool YieldsTo(string kind, Operation operation) => kind == DemotionParameters.Kind;
 
@@ -51,13 +60,16 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };
         if (token is null)
         {
+            ImmutableArray<string> gaps = [.. state.Config.OwnSettings.LogicalSlotNames.Select(static feed =>
+                $"the consumer of logical slot {feed} misses every change that it has not read from the remote cluster; resynchronize the consumer")];
             // If no remote server tells its position, only the archive can show whether WAL is missing.
             if (state is { FeatureLevel: >= FeatureLevels.ArchiveLevel, Settings.Remote.RestoreCommand.Length: > 0 } && input.Site?.Remote is null)
                 step = step with { Tasks = [new(leader, TaskKind.CheckArchive)] };
             if (!step.Tasks.IsEmpty && !parameters.Force)
-                return new OperationPlan.Ready(step with { Name = CheckArchive }, ["Check that the WAL archive is readable", $"Promote {leader}"]);
+                return new OperationPlan.Ready(step with { Name = CheckArchive }, ["Check that the WAL archive is readable", $"Promote {leader}"])
+                { Warnings = gaps };
             return new OperationPlan.Ready(step, [$"Promote {leader}"])
-            { With = LeaveRemote(state), Warnings = risk is null ? [] : [$"{risk.Sentence}. Promoting anyway because of --force"] };
+            { With = LeaveRemote(state), Warnings = risk is null ? gaps : [$"{risk.Sentence}. Promoting anyway because of --force", .. gaps] };
         }
         if (PromotionRules.WhyUnusable(token, input.Site ?? Reported(state, leader)) is { } unusable) return NotReady($"{unusable}. Nothing was changed");
         ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => Replay(node, token))];
@@ -68,7 +80,7 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
     protected override OperationMove Next(Operation operation, PromotionParameters parameters, PlanInput input)
     {
         (ClusterState state, OperationStep step) = (input.State, operation.Step);
-        if (IsPromoted(state)) return AfterPromotion(step, state);
+        if (IsPromoted(state)) return AwaitFeeds(operation, input) ?? AfterPromotion(step, state);
         if (state.Leader is not { } leader) return new Wait("the cluster to have a leader");
         if (step.Name == Promote)
         {
@@ -114,12 +126,27 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         _ => new Advance(step with { Name = Promote, Tasks = [] }, LeaveRemote(state)),
     };
 
+    /// <summary>A logical slot lacks the commits from before its creation, so clients must not be sent here earlier.</summary>
+    private static OperationMove? AwaitFeeds(Operation operation, PlanInput input)
+    {
+        (ClusterState state, ImmutableArray<SlotPosition> slots) = (input.State, input.State.Lease!.Slots);
+        bool IsPending(string feed) =>
+            slots.Any(slot => slot.Name == feed) ? slots.Any(slot => slot.Name == feed && !slot.Position.IsValid) : state.Feeds?.Contains(feed) != true;
+        long promotedMs = state.Events.LastOrDefault(static record => record.Event is LeaderPromoted)?.UnixMs ?? operation.ChangedUnixMs;
+        if (state.Settings.LogicalSlotNames.FirstOrDefault(IsPending) is not { } pending) return null;
+        return input.UnixNowMs < Math.Min(promotedMs + FeedsMs, operation.DeadlineUnixMs)
+            ? new Wait($"{state.Leader} to create the logical slot {pending}")
+            : new Succeed($"{state.Leader} is the primary{PromotionParameters.WarningMark}The logical slot {pending} does not exist yet, "
+                + "so its consumer misses the present commits. See 'patroni-raft slots'");
+    }
+
     /// <summary>With <c>--force</c>, the archive is checked during the promotion, and a failure is only a warning.</summary>
     private static OperationMove AfterPromotion(OperationStep step, ClusterState state) => step.Tasks switch
     {
         [{ Kind: TaskKind.CheckArchive, IsOpen: true } task] when task.Node == state.Leader => MemberProgress.Await(task, state),
         [{ Kind: TaskKind.CheckArchive, State: TaskState.Failed } task] =>
-            new Succeed($"{state.Leader} is the primary{PromotionParameters.WarningMark}{PromotionRules.OfArchive(task).Sentence}"),
+            new Succeed($"{state.Leader} is the primary{PromotionParameters.WarningMark}{PromotionRules.OfArchive(task).Sentence}. "
+                + "Promoted anyway because of --force, so data loss is possible"),
         _ => new Succeed($"{state.Leader} is the primary"),
     };
 

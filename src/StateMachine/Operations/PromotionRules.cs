@@ -17,6 +17,8 @@ public sealed record SiteFacts(string Leader, ulong SystemIdentifier, TimelineId
     public string Refusal { get; init; } = "";
     /// <summary>The failure of a remote server that may still run, such as a timeout; empty if there is none.</summary>
     public string Silence { get; init; } = "";
+    /// <summary>Whether the standby leader cannot follow the remote timeline, so that the two positions are not comparable.</summary>
+    public bool HasDiverged { get; init; }
 }
 
 /// <summary>Why a promotion would lose data.</summary>
@@ -31,6 +33,10 @@ public sealed record PromotionRisk(string Sentence, string Advice)
 /// <summary>Whether a standby cluster can be promoted without split brain and without data loss.</summary>
 public static class PromotionRules
 {
+    /// <summary>Why a standby leader cannot follow the remote timeline, or null.</summary>
+    public static string? Divergence(MemberReport report) =>
+        report.Problems.Items.FirstOrDefault(static problem => problem.Code == ProblemCodes.RemoteDiverged)?.Message;
+
     /// <summary>The refusal of a text that is no demotion token.</summary>
     public static string NoToken(string text) =>
         $"'{text}' is not a valid token. Use the token that demote-cluster printed, such as 7711060563153238640:3:0/5000028";
@@ -59,6 +65,11 @@ public static class PromotionRules
                 "Try again, or use --force if you are sure that the server accepts no writes");
         }
         if (site.Remote is not { } remote) return null;
+        if (site.HasDiverged && !hasToken)
+        {
+            return new($"This cluster has diverged from {remote.Address}, and lacks every commit that the remote cluster has made since",
+                "To keep the remote cluster's data, run 'patroni-raft dr rebuild' here. To keep this cluster's data, demote the remote cluster and use --force");
+        }
         long behind = Lsn.Lag(site.Received, remote.Position);
         if (remote.IsWritable)
         {
@@ -87,7 +98,7 @@ public static class PromotionRules
         }
         return token.IsExceededBy(site.Timeline, site.Received)
             ? $"{site.Leader} has WAL up to {site.Received} on timeline {site.Timeline}, beyond the token's position {token.ShutdownLsn}. "
-                + "Use the token of the latest demotion. If this is the latest token, this cluster has diverged from the remote cluster and must be re-created"
+                + "Use the token of the latest demotion. If this is the latest token, this cluster has diverged: promote the remote cluster, and run 'patroni-raft dr rebuild' here"
             : null;
     }
 }

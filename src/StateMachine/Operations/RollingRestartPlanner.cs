@@ -150,7 +150,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
         return major > 0 && version / 10_000 > major ? Invalid($"a restart cannot upgrade PostgreSQL {major} to {text}; use 'patroni-raft upgrade'") : null;
     }
 
-    private static string? WhyNotNow(ClusterState state)
+    internal static string? WhyNotNow(ClusterState state)
     {
         if (state.Leadership is not Led led || !state.Members.ContainsKey(led.Lease.Holder)) return "the cluster has no primary";
         if (state.Settings.Pause) return "the cluster is paused; run 'patroni-raft resume'";
@@ -168,7 +168,7 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
                 + "Add a standby, or turn synchronous_mode_strict off for the restart"
             : null;
 
-    private static string WhyNoSwitchover(Operation operation, ClusterState state) =>
+    internal static string WhyNoSwitchover(Operation operation, ClusterState state) =>
         state.Events.Select(static record => record.Event).OfType<HandoverCleared>()
             .LastOrDefault(cleared => cleared.RequestIndex == operation.StepIndex)?.Reason
             ?? $"{state.Leader} is still the leader; see 'patroni-raft explain'";

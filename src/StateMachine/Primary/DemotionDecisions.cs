@@ -6,13 +6,17 @@ using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Primary;
 
 /// <summary>Stops the primary when the cluster becomes a standby cluster.</summary>
 internal static class DemotionDecisions
 {
+    private const long RemoteLookMs = 5_000;
+
     /// <summary>
     /// The cluster's own primary is to follow another. It writes until it stops, and it stops only cleanly: then the log knows where all that was acknowledged
     /// ends, and from there on there is no way back but a promotion. Null when nothing of the kind is wished.
@@ -40,12 +44,30 @@ internal static class DemotionDecisions
         if (view.Server is not PrimaryServer) return null;
         if (RetryRules.TooSoon(view, ActionKind.Stop))
             return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
+        // Beside a promoted remote cluster, every further commit here is a split brain, and no consumer is worth that.
+        bool awaitsConsumers = FeedSlots.Readable(view).Any()
+            && !(view.Observed.Remote.Check is { IsWritable: true } check && check.AskedMs >= view.Memory.DemotionMark?.SinceMs);
+        if (awaitsConsumers && AwaitConsumers(view) is { } wait) return wait;
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
         return BacklogRules.Waiting(view) > (RetryRules.AttemptsOf(view, ActionKind.Stop) is null ? 1 : 0)
             ? Decision.Wait(NodeRule.DemotionArchive,
                 $"the demotion is waiting for archive_command to archive {BacklogRules.Waiting(view)} WAL files; until then the primary "
                     + "still accepts writes")
             : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
-                new RunAction(new StopAction(true) { IsDemotion = true }));
+                new RunAction(new StopAction(true) { IsDemotion = true, AwaitsConsumers = awaitsConsumers }));
+    }
+
+    /// <summary>
+    /// The other cluster creates its logical slots anew, so each consumer must read to the end here. It first catches up while
+    /// clients are served. The shutdown then waits for the rest, but only for a consumer that is connected.
+    /// </summary>
+    private static Decision? AwaitConsumers(NodeView view)
+    {
+        Lsn mark = view.Memory.DemotionMark?.Position ?? default;
+        if (FeedSlots.Readable(view).FirstOrDefault(slot => !slot.Active || !(slot.ConfirmedFlushLsn >= mark)) is not { } late) return null;
+        Decision wait = Decision.Wait(NodeRule.DemotionConsumer,
+            $"the demotion is waiting for the consumer of logical slot {late.Name} to {(late.Active ? $"confirm the changes up to {mark}" : "connect")}; "
+                + "until then the primary still accepts writes. To give up its unread changes, remove the slot from the slots section");
+        return view.NowMs - view.Observed.Remote.Check?.AskedMs < RemoteLookMs ? wait : wait with { Effects = [new LookAtRemote()] };
     }
 }

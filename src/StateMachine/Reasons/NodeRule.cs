@@ -39,6 +39,7 @@ public sealed class NodeRule
     internal static readonly NodeRule DataUnfinished = new("data.unfinished", RuleKind.Trouble);
     internal static readonly NodeRule DataUnusable = new("data.unusable", RuleKind.Trouble);
     internal static readonly NodeRule DemotionArchive = new("demotion.archive", RuleKind.Trouble);
+    internal static readonly NodeRule DemotionConsumer = new("demotion.consumer", RuleKind.Trouble);
     internal static readonly NodeRule DemotionStopFailed = new("demotion.stop-failed", RuleKind.Trouble);
     internal static readonly NodeRule ElectionPromotionFailed = new("election.promotion-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowCloneFailed = new("follow.clone-failed", RuleKind.Trouble);
@@ -81,6 +82,7 @@ public sealed class NodeRule
     internal static readonly NodeRule FailoverFence = new("failover.fence", RuleKind.Routine);
     internal static readonly NodeRule RevertedLeaveSet = new("reverted.leave-set", RuleKind.Trouble);
     internal static readonly NodeRule QuorumLost = new("quorum.lost", RuleKind.Trouble);
+    internal static readonly NodeRule RaftSuperseded = new("raft.superseded", RuleKind.Trouble);
     internal static readonly NodeRule StandbyCutOff = new("standby.cut-off", RuleKind.Trouble);
     internal static readonly NodeRule StandbyDiverged = new("standby.diverged", RuleKind.Trouble);
     internal static readonly NodeRule StandbyOtherSystem = new("standby.other-system", RuleKind.Trouble);

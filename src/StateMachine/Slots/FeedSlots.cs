@@ -14,6 +14,10 @@ namespace Patroni.Raft.StateMachine.Slots;
 /// </summary>
 public static class FeedSlots
 {
+    /// <summary>The primary's permanent logical slots from which a consumer can still read.</summary>
+    internal static IEnumerable<ReplicationSlot> Readable(NodeView view) =>
+        view.Observed.Slots.All.Where(slot => !slot.IsPhysical && !IsSpent(slot) && view.State.Settings.LogicalSlotNames.Contains(slot.Name));
+
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
     public static bool AreGuarded(NodeObservation world) => world.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(world);
 
@@ -111,14 +115,28 @@ public static class FeedSlots
 
     /// <summary>
     /// The slots whose consumers may get an error, or miss changes, if this standby is promoted now: copies of which it is not known that they can be read,
-    /// and those whose consumers had confirmed more than there is here, as far as the former primary told.
+    /// and those whose consumers may have more than there is here.
     /// </summary>
     public static ImmutableSortedSet<string> Doubtful(NodeView view) =>
         view.Server is not StandbyServer standby ? SlotNames.None : view.Memory.Slots.Copies.Unproven.Union(
-        from told in view.Memory.Slots.Consumed
-        where told.Position > standby.EndOfWal && told.Position > standby.ReplayLsn
-            && view.State.Settings.PermanentSlots.Any(feed => feed.IsLogical && feed.Name == told.Name)
-        select told.Name);
+            from feed in view.State.Settings.LogicalSlotNames
+            let told = SlotPlan.PositionIn(view.Memory.Slots.Consumed, feed)
+            where (told > standby.EndOfWal && told > standby.ReplayLsn) || (view.State.Feeds?.Contains(feed) == true && MayBeOutrun(view, standby))
+            select feed);
+
+    /// <summary>
+    /// A primary that is cut off cannot report how far its consumers get. They are known not to be ahead only if this standby has
+    /// the shutdown checkpoint, was that primary, or was awaited before every change was sent.
+    /// </summary>
+    private static bool MayBeOutrun(NodeView view, StandbyServer standby)
+    {
+        // After a winner that was never promoted, the first election since the last promotion names the former primary.
+        VacancyOpened? lost = view.State.Events.SkipWhile(record => record.Index <= view.State.LatestPromotion?.Index)
+            .Select(static record => record.Event).OfType<VacancyOpened>().FirstOrDefault();
+        if (lost is null || lost.FormerHolder == view.Self || (lost.ShutdownLsn.IsValid && standby.EndOfWal > lost.ShutdownLsn)) return false;
+        return !AreGuarded(view.Observed) || !view.Traits.FollowsPrimary || view.State.Events.Any(record =>
+            record is { Event: HandoverRequested { Request.AcceptsDataLoss: true } } && record.Index > view.State.LatestPromotion?.Index);
+    }
 
     /// <summary>
     /// What operators must know of a change feed that the primary serves no more, or not after a failover, and of copies that nobody moves; empty when all is

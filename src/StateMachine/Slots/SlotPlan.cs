@@ -92,6 +92,7 @@ public static class SlotPlan
             Lsn? told = Later(PositionIn(view.State.Lease?.Slots ?? [], slot.Name), PositionIn(view.Observed.Failsafe.ToldSlots, slot.Name));
             wanted[slot.Name] = wanted.TryGetValue(slot.Name, out Wanted? members)
                 ? members with { Owner = SlotOwner.Permanent, Reached = Later(members.Reached, leads ? null : told) }
+                : RemoteSlotRules.IsOfUpstream(view, slot.Name) ? new(SlotOwner.Permanent, null, false, EndOf(view))
                 : new(SlotOwner.Permanent, null, leads, leads ? null : told);
         }
         return wanted;

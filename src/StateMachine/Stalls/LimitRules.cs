@@ -37,7 +37,7 @@ public static class LimitRules
         {
             BeforeStop = new(Follows(view) ? null : hookMs),
             Shutdown = Shutdown(view, action),
-            ConsumersMs = Math.Min(settings.TtlMs, pgCtlMs) / 2,
+            ConsumersMs = action is StopAction { AwaitsConsumers: true } ? PatienceMs(view) / 2 : Math.Min(settings.TtlMs, pgCtlMs) / 2,
             StartMs = action is StartPrimaryAction or StartStandbyAction ? Math.Min(startMs, pgCtlMs) : (action as RestartAction)?.TimeoutMs ?? startMs,
             HistoryMs = hasTime && archive == ArchiveUse.Always ? RestoreCommandRules.SilentMs : ShortHistoryMs,
             RestoreMs = hasTime ? RestoreCommandRules.SilentMs : RestoreCommandRules.OutageMs,

@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -62,6 +63,8 @@ public static class StallRules
         StallCause.None => false,
         StallCause.ShuttingDown => true,
         _ when view.Memory.Stall is { SparesOpenSessions: true, ServesClients: true } => FailsOver(view),
+        // A cut link between sites says nothing about the clients in this site.
+        StallCause.Unreachable when HasOnlyRemoteStandbys(view) => FailsOver(view),
         StallCause.CrashLoop => FailsOver(view) || view.NowMs - view.Memory.Stall.CrashesMs[^1] < StallLimits.LimitMs(view.Observed),
         _ => IsEstablished(view),
     };
@@ -129,4 +132,7 @@ public static class StallRules
         Lsn needed = view.Memory.Stall.Cause == StallCause.Unreachable ? view.Memory.Stall.CommitLsn : default;
         return !needed.IsValid || StallLimits.Witnesses(view.State).Any(witness => witness.Report.ReachedLsn >= needed) ? null : "it has commits that no standby has";
     }
+
+    private static bool HasOnlyRemoteStandbys(NodeView view) => SiteChoice.SiteOf(view.State, view.Self) is { } home
+        && StallLimits.Witnesses(view.State).All(standby => SiteChoice.SiteOf(standby) is { } site && site != home);
 }

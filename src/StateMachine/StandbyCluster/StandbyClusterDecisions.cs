@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -22,7 +23,7 @@ internal static class StandbyClusterDecisions
 
     /// <summary>Where the standby leader itself cannot go on, there is no member whose data it could take.</summary>
     internal static string AdviceFor(NodeView view) =>
-        view.State.Leader == view.Self ? "switch over to a member that is streaming, or rebuild this standby cluster" : "reinitialize this member";
+        view.State.Leader == view.Self ? $"switch over to a member that is streaming, or {RemoteTimelineDecisions.Rebuild}" : "reinitialize this member";
 
     /// <summary>
     /// As whom the standby leader follows the remote primary. One that cannot prove its lease any more may have a successor, which is turned away over there as
@@ -31,6 +32,7 @@ internal static class StandbyClusterDecisions
     /// </summary>
     internal static NodeName RemoteOf(NodeView view)
     {
+        if (RemoteSlotRules.IsMissing(view)) return RemotePrimary.WithoutSlot;
         if (view.State.Settings.Remote?.SlotName is null || view.Lease is not { } held || held.Permits(view.NowMs)) return RemotePrimary.Name;
         return (view.NowMs - held.DeadlineMs) % SlotPeriodMs < SlotPeriodMs - SlotMomentMs ? RemotePrimary.WithoutSlot : RemotePrimary.Name;
     }

@@ -10,6 +10,7 @@ using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
+using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -30,6 +31,7 @@ internal static class StandbyLeaderDecisions
         if (view.Data is UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: null }
             && !(RetryRules.FailedHere(view, ActionKind.Rewind) && Takeover.IsFailoverPossible(view.State)))
             return StandbyClusterDecisions.RewindToRemote(view, "an interrupted pg_rewind left the data directory unusable");
+        if (view.Data is NoData or UnfinishedData && view.State.RebuildsLeader) return RebuildDecisions.Clone(view);
         if (view.Data is not PresentData) return LeaseDecisions.LostData(view, lease);
         if (RemoteOutageDecisions.LeaveToConnectedMember(view, lease) is { } leave) return leave;
         var led = view.State.Leadership as Led;
@@ -68,7 +70,7 @@ internal static class StandbyLeaderDecisions
         if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && SwitchoverDecisions.AwaitLastReport(view, due) is { } report)
             return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
-        if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { IsTwin: false } remote && remote.Epoch == lease.Epoch
+        if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { } remote && remote.Epoch == lease.Epoch && !RemoteTimelineDecisions.HasTwin(view)
             && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
             && remote.WhyParted(data.Timeline, data.ControlLsn) is { } why) return StandbyClusterDecisions.RewindToRemote(view, why);
         // A start that took too long was given up as one of a leader.
@@ -106,7 +108,7 @@ internal static class StandbyLeaderDecisions
             return RetryRules.TooSoon(view, ActionKind.Follow)
                 ? Decision.Wait(NodeRule.FollowRepointFailed, $"could not configure PostgreSQL to follow the remote primary: {RetryRules.AttemptsOf(view, ActionKind.Follow)!.Reason}")
                 : Decision.Do(NodeRule.StandbyFollowRemote,
-                    remote == RemotePrimary.WithoutSlot
+                    remote == RemotePrimary.WithoutSlot && !RemoteSlotRules.IsMissing(view)
                         ? "the lease has expired; following the remote primary without the replication slot, which a new standby leader may need"
                         : "configuring the standby leader to follow the remote primary",
                     new RunAction(new FollowAction(remote) { Mark = FollowMark.Of(led.Promotion, view.State) }));
@@ -163,7 +165,7 @@ internal static class StandbyLeaderDecisions
         : standby.MissingSegment.Length > 0
             ? Decision.Wait(NodeRule.StandbyWalRemoved,
                 $"not streaming: the remote primary has already removed WAL segment {standby.MissingSegment}. Unless restore_command can fetch "
-                    + "the segment from an archive, rebuild this standby cluster")
+                    + "the segment from an archive, run 'patroni-raft dr rebuild' on this cluster")
         : standby.SlotProblem.Length > 0
             ? Decision.Wait(NodeRule.StandbySlot, $"not streaming: the remote primary rejected the slot in standby_cluster.primary_slot_name: {standby.SlotProblem}")
         : Decision.Wait(NodeRule.StandbyNotStreaming, "the standby leader is not streaming from the remote primary");

@@ -3,6 +3,7 @@ using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Stalls;
@@ -29,6 +30,8 @@ internal static class StandbyReplicaDecisions
             case UnfinishedData or NoData:
                 return ReplicaDecisions.CloneInto(view, led);
         }
+        if (RebuildPlanner.Discards(view.State, view.Self, ((PresentData)view.Data).Incarnation))
+            return Decision.Wait(NodeRule.FollowWait, $"waiting to be re-cloned after {lease.Holder}, because the standby cluster is being rebuilt");
         if (view.State.Settings.Pause && view.Server is ServerStopped && !ReplicaDecisions.StoppedByAgent(view))
             return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (WalOrigin.IsOutsideLineage(view))

@@ -93,6 +93,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ArchiveState? Archive { get; init; }
 
+    /// <summary>Whether an operator moved the leader to a site other than <c>preferred_site</c>. Never set below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsPlacedByOperator { get; init; }
+
     /// <summary>Switches of timeline, oldest first, bounded by <c>max_timelines_history</c> when it is set.</summary>
     public ImmutableArray<HistoryEntry> History { get; init; } = [];
     /// <summary>Every promotion recorded, oldest first, the newest 1,000.</summary>
@@ -115,6 +119,11 @@ public sealed record ClusterState
 
     /// <summary>Whether the running operation keeps the primary stopped, or is about to.</summary>
     [JsonIgnore] public bool HoldsPrimary => Operation?.Step.Tasks.Any(static task => task.HoldsPrimary) == true;
+
+    /// <summary>Whether the running operation replaces the data of the present standby leader.</summary>
+    [JsonIgnore]
+    public bool RebuildsLeader =>
+        IsStandbyCluster && Leader is { } leader && Operation is { Kind: Operation.Rebuild } running && running.Step.TaskOf(leader) is { Kind: TaskKind.Reclone };
 
     /// <summary>The open election, or null.</summary>
     [JsonIgnore] public Vacancy? Vacancy => (Leadership as Vacant)?.Vacancy;

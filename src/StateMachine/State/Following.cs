@@ -17,6 +17,13 @@ public sealed record Following(long RequestIndex)
     /// <summary>The timeline that the cluster's own primary wrote last; unknown (0) when it never had one.</summary>
     public TimelineId LastTimeline { get; init; }
 
+    /// <summary>
+    /// The first timeline that the cluster created by a promotion since it last followed another; null if there is none, and below
+    /// feature level 8.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public TimelineId? FirstOwnTimeline { get; init; }
+
     /// <summary>Where the shutdown checkpoint of that primary begins, hence the end of everything it acknowledged; 0/0 when there was none.</summary>
     public Lsn<CheckpointStart> ShutdownLsn { get; init; }
 

@@ -195,6 +195,10 @@ public sealed record Peer(NodeName Name, string RaftAddress, string ApiUrl, Peer
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsNonVoter { get; init; }
+
+    /// <summary>The site of a witness. A member reports its site with its tags. Never set below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Site { get; init; }
 }
 
 /// <summary>Kinds of voters.</summary>

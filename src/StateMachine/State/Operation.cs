@@ -17,6 +17,9 @@ public sealed record Operation(long Id, string Kind, string Parameters, long Sta
     /// <summary>The feature level from which the log knows operations.</summary>
     public const int Level = 7;
 
+    /// <summary>The kinds that the state machine treats specially. A planner defines any other kind.</summary>
+    public const string Switchover = "switchover", Promotion = "promote-cluster", Rebuild = "rebuild-cluster";
+
     /// <summary>How many operations the cluster state keeps, including the running one.</summary>
     public const int Capacity = 20;
 

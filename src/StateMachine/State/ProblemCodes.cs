@@ -9,6 +9,8 @@ public static class ProblemCodes
 {
     /// <summary>The addresses of the <c>vip</c> section cannot be set or removed.</summary>
     public const string Address = "vip.failed";
+    /// <summary>The interface of the <c>vip</c> section is down, so clients could not reach the addresses on this node.</summary>
+    public const string NoCarrier = "vip.no-carrier";
     /// <summary>The member archives WAL of a former primary in the background.</summary>
     public const string ArchiveBacklog = "archive.backlog";
     /// <summary>WAL that a point-in-time recovery needs could not be archived.</summary>
@@ -86,4 +88,6 @@ public static class ProblemCodes
 
     /// <summary>A <c>restore_command</c> has delivered nothing for a long time, and the member must wait for it.</summary>
     public static string RestoreHangs => NodeRule.RecoveryRestoreHangs.Id;
+    /// <summary>A member of a standby cluster cannot follow the remote timeline.</summary>
+    public static string RemoteDiverged => NodeRule.StandbyDiverged.Id;
 }

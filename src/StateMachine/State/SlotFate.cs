@@ -16,4 +16,6 @@ public enum SlotFate
     /// It is a copy that a promoted node goes on with although rows of the system catalogs may be missing for it, or changes that its consumer has.
     /// </summary>
     Unproven,
+    /// <summary>A standby cluster was promoted, and creates the slot without the remote slot's position. Needs feature level 8.</summary>
+    Restarted,
 }

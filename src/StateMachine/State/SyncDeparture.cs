@@ -37,6 +37,8 @@ public enum SyncReason
     Removed,
     /// <summary>A rolling restart is about to restart it, or waits for it to catch up. From feature level 7 on.</summary>
     Drained,
+    /// <summary><c>synchronous_cross_site</c> excludes its site, or prefers another site. Needs feature level 8.</summary>
+    Site,
 }
 
 /// <summary>A standby that leaves the synchronous set.</summary>

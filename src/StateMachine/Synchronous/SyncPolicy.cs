@@ -3,6 +3,8 @@ using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -63,6 +65,9 @@ public static class SyncPolicy
             if (unable is null && CandidateOf(view, server, member, absentSince) is { } candidate) able.Add(candidate);
             else passedOver?.Add(member.Name, unable ?? WhyNotHeard(view, server, member.Name));
         }
+        SiteChoice sites = SiteChoice.Of(state, view.Self);
+        NodeName? successor = SwitchoverPlanner.CandidateOf(state);
+        Drop(SyncReason.Site, one => one.Member.Name != successor && !sites.Allows(one.Tags.Site));
         if (settings.MaximumLagOnSyncnode > 0 && able.Count > 0)
         {
             // Against whoever is furthest; with one standby against the primary.
@@ -92,12 +97,18 @@ public static class SyncPolicy
             if (order == 0) order = right.Position.CompareTo(left.Position);
             return order != 0 ? order : left.Member.Name.CompareTo(right.Member.Name);
         });
+        (List<Candidate> preferred, List<Candidate> spare) = sites.Split(able, static one => one.Tags.Site, settings);
+        if (successor is not null) preferred = [.. able.Where(one => one.Member.Name == successor).Union(preferred)];
+        able = [.. preferred.Union(spare)];
         // Who cannot lead is of use for durability only: it comes last, and in quorum mode no more of them than are missing. Else they could confirm a commit
         // among themselves, and nobody could take over with it.
-        int leaders = able.Count(one => MayLead(one.Member));
-        int most = settings.SynchronousMode != SynchronousMode.Quorum ? count : leaders == 0 ? able.Count : Math.Max(count, leaders);
+        int leaders = preferred.Count(one => MayLead(one.Member));
+        int most = settings.SynchronousMode != SynchronousMode.Quorum ? count : Math.Max(count, leaders == 0 ? preferred.Count : leaders);
         if (passedOver is not null)
-            foreach (Candidate one in able.Skip(most)) passedOver[one.Member.Name] = MayLead(one.Member) ? SyncReason.Replaced : SyncReason.CannotLead;
+        {
+            foreach (Candidate one in able.Skip(most))
+                passedOver[one.Member.Name] = spare.Contains(one) ? SyncReason.Site : MayLead(one.Member) ? SyncReason.Replaced : SyncReason.CannotLead;
+        }
         IEnumerable<Member> chosen = able.Select(static one => one.Member).Take(most);
         return [.. chosen.OrderBy(static member => member.Name).Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
     }

@@ -82,4 +82,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which a member without the last promotion can be elected, and a restore by hand waits for the operator.</summary>
     public const int WayOutLevel = 8;
+
+    /// <summary>The feature level from which the settings for sites exist, a witness has a site, and the Raft leader probes the links.</summary>
+    public const int CrossSiteLevel = 8;
 }

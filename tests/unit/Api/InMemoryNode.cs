@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Postgres.Provisioning;
@@ -58,6 +59,8 @@ internal sealed class InMemoryNode : INode
     public List<string> Operations { get; } = [];
 
     public OperationResult NextResult { get; set; } = new(true, "restarted successfully");
+
+    public Task<ImmutableArray<(string From, string To)>> FindCutLinksAsync() => Task.FromResult<ImmutableArray<(string, string)>>([]);
 
     public IReadOnlyList<RaftMemberView> RaftNonVoters { get; set; } = [];
 

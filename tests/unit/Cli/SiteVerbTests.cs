@@ -162,7 +162,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
             + "Check the replication from the remote cluster. A promotion without --token loses the missing WAL. Nothing was changed.")]
     [InlineData("7711060563153238640:1:0/3000028",
         "node0 has WAL up to 0/40000A0 on timeline 1, beyond the token's position 0/3000028. Use the token of the latest demotion. "
-            + "If this is the latest token, this cluster has diverged from the remote cluster and must be re-created. Nothing was changed.")]
+            + "If this is the latest token, this cluster has diverged: promote the remote cluster, and run 'patroni-raft dr rebuild' here. Nothing was changed.")]
     [InlineData("1:1:0/4000028", "The token belongs to another cluster: its system identifier is 1, not 7711060563153238640. Nothing was changed.")]
     [InlineData("soon", "'soon' is not a valid token. Use the token that demote-cluster printed, such as 7711060563153238640:3:0/5000028.")]
     public async Task Without_what_the_token_names_nothing_is_promoted(string token, string problem)
@@ -276,7 +276,7 @@ public sealed class SiteVerbTests : IAsyncLifetime
                 + $"none of the remote cluster's WAL.\nThe remote cluster has all commits that this cluster acknowledged.\n", (await api.RunAsync("dr status")).Output);
         // More than the shutdown checkpoint: promote-cluster refuses there.
         Site("0/40000A0", Far(false, "0/4000160"), rest: $", \"token\": \"{Token}\"");
-        Assert.EndsWith("that this cluster never wrote. Re-create the remote cluster.\n", (await api.RunAsync("dr status")).Output);
+        Assert.EndsWith("then run 'dr rebuild' on the other cluster.\n", (await api.RunAsync("dr status")).Output);
         Site("0/4000160", Far(false, "0/4000028"), rest: $", \"token\": \"{Token}\"");
         Assert.EndsWith("does not yet have all commits that this cluster acknowledged. Promote the remote cluster with --token, which waits for the missing WAL.\n",
             (await api.RunAsync("dr status")).Output);

@@ -223,6 +223,8 @@ public sealed class HandshakeGateTests
         public Task<byte[]> AnswerNonVoterAsync(RequestKind kind, ReadOnlyMemory<byte> request, CancellationToken cancellation)
             => throw new NotSupportedException();
 
+        public Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation) => throw new NotSupportedException();
+
         public RequestRelay Relay { get; } = new();
 
         public NodeFacts Facts =>

@@ -5,7 +5,7 @@ namespace Patroni.Raft.UnitTests.Sandbox;
 
 public sealed class ScheduleTests
 {
-    private static readonly FaultKind[] All = Enum.GetValues<FaultKind>();
+    private static readonly FaultKind[] All = [.. Enum.GetValues<FaultKind>().Where(static kind => kind < FaultKind.SiteLost)];
 
     private static IReadOnlyList<Fault> Generate(long seed, int count, params FaultKind[] kinds) =>
         Schedule.Generate(seed, count, kinds is [] ? All : kinds, TimeSpan.FromSeconds(10));

@@ -359,6 +359,20 @@ public sealed class FeedSlotTests
         Assert.Empty(FeedSlots.Doubtful(view.WithServer(View(cluster, "a").Server)));
     }
 
+    [Theory]
+    [InlineData(150000, false, true)]
+    [InlineData(150000, true, false)]
+    [InlineData(170002, false, false)]
+    public void Consumer_of_a_lost_primary_is_named_unless_it_cannot_be_ahead(int version, bool isSwitchover, bool isNamed)
+    {
+        TestCluster cluster = Cluster();
+        Renew(cluster, View(cluster, "a", Made));
+        if (isSwitchover) cluster.Release(VacancyReason.Switchover, End.Value - 1);
+        else cluster.Expire();
+        NodeView view = View(cluster, "b", Made).WithReport(TestCluster.Report("b") with { ServerVersion = version }).WithConsumed([new("feed", new(600))]);
+        Assert.Equal(isNamed, FeedSlots.Doubtful(view).Contains("feed"));
+    }
+
     /// <summary>PostgreSQL copies nothing over a slot that was not copied.</summary>
     [Fact]
     public void What_a_former_primary_has_left_is_dropped_once_another_leads()

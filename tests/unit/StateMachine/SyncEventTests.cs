@@ -36,7 +36,7 @@ public sealed class SyncEventTests
     private static (string Rule, string Sentence) Told(TestCluster cluster) =>
         (cluster.Last.Events[^1].Rule, EventSentences.Of(cluster.Last.Events[^1].Event));
 
-    public static TheoryData<SyncReason> Reasons => [.. Enum.GetValues<SyncReason>().Except([SyncReason.Promotion, SyncReason.Removed])];
+    public static TheoryData<SyncReason> Reasons => [.. Enum.GetValues<SyncReason>().Except([SyncReason.Promotion, SyncReason.Removed, SyncReason.Site])];
 
     [Theory]
     [MemberData(nameof(Reasons))]

@@ -29,10 +29,10 @@ public sealed partial class WaitingRuleTests
     /// <summary>Only a repair ends these safely. They are a member problem from the first turn on.</summary>
     private static readonly string[] NeedRepair =
     [
-        "data.configuration", "data.restored", "data.taken", "data.unusable", "demotion.archive", "follow.no-archive",
+        "data.configuration", "data.restored", "data.taken", "data.unusable", "demotion.archive", "demotion.consumer", "follow.no-archive",
         "follow.start-overdue", "follow.unrecorded", "follow.unresponsive", "follow.wal-removed", "init.nofailover",
         "leader.unresponsive", "pause.diverged", "pause.low-limits", "pause.parallel-primary", "pause.writable-standby",
-        "quorum.lost", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",
+        "quorum.lost", "raft.superseded", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",
         "rejoin.wait-checkpoint", "resume.holder-unreachable", "reverted.leave-set", "standby.cut-off", "standby.diverged",
         "standby.other-system", "standby.slot", "standby.unrecorded", "standby.wal-removed", "upgrade.reserve", "upgrade.switch-failed",
         "upgrade.archive",

@@ -86,6 +86,9 @@ function showNotices({ cluster, explain }) {
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
     (cluster.raft?.warnings ?? []).concat(explain.problem ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
+    explain.sites && el(explain.sites.every(one => one.survives) ? 'ul.notice' : 'ul.notice.warn', { 'data-key': 'sites' },
+      explain.sites.map(one => el('li', null, `${one.message[0].toUpperCase()}${one.message.slice(1)}.`))),
+    explain.site_return && el('p.notice', { 'data-key': 'site-return' }, `${explain.site_return}.`),
     operation && el('p.notice', { 'data-key': 'operation' }, `Operation ${operation.id} (${operation.kind}) is in the step ${operation.step}`
       + `${operation.member ? ` on ${operation.member}` : ''}${operation.waiting_for ? `, waiting for ${operation.waiting_for}` : ''}.`),
     planned && el('p.notice', { 'data-key': 'planned' }, `A switchover is scheduled for ${clock(Date.parse(planned.at))}${planned.from ? ` from ${planned.from}` : ''}${planned.to ? ` to ${planned.to}` : ''}.`),

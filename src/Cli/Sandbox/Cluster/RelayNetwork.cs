@@ -32,7 +32,10 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
     }
 
     /// <summary>Stops all traffic between a node and the other nodes. Data that was sent meanwhile arrives after <see cref="Heal"/>, as with TCP.</summary>
-    public void Isolate(string node) => partition = new(node);
+    public void Isolate(string node) => partition = new([node], null);
+
+    /// <summary>Cuts the connections between two groups of nodes. Both groups still reach any other node.</summary>
+    public void Cut(string[] near, string[] far) => partition = new(near, far);
 
     public void Heal() => Interlocked.Exchange(ref partition, null)?.Healed.SetResult();
 
@@ -89,7 +92,7 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
                 Task<Socket> accept = listener.AcceptAsync(cancellation).AsTask();
                 if (await Task.WhenAny(accept, refused.Task) != accept) return;
                 _ = ForwardAsync(await accept, route, refused, cancellation);
-                if (partition is { } now && now.Node == route.Node) await DropConnectionsAsync(listener, route.Port, now, cancellation);
+                if (partition is { Far: null } now && now.Near.Contains(route.Node)) await DropConnectionsAsync(listener, route.Port, now, cancellation);
             }
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
@@ -150,8 +153,11 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
             if (link.JudgedFor != now)
             {
                 // The origin of a closed connection is unknown. Its remaining data must not cross the partition.
-                link.IsCut = link.Route.Node == now.Node || directory.Account.Act(
-                    () => LocalSockets.IsOpenedBy(link.ClientPort, link.Route.Port, directory.ProcessesOf(now.Node).List())) != false;
+                bool ComesFrom(string[] nodes) => directory.Account.Act(
+                    () => LocalSockets.IsOpenedBy(link.ClientPort, link.Route.Port, [.. nodes.SelectMany(node => directory.ProcessesOf(node).List())])) != false;
+                link.IsCut = now.Near.Contains(link.Route.Node)
+                    ? now.Far is null || ComesFrom(now.Far)
+                    : now.Far?.Contains(link.Route.Node) != false && ComesFrom(now.Near);
                 link.JudgedFor = now;
             }
             return link.IsCut ? now.Healed.Task.WaitAsync(cancellation) : Task.CompletedTask;
@@ -160,9 +166,12 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
 
     private sealed record Route(string Node, int Port, int Target);
 
-    private sealed class Partition(string node)
+    private sealed class Partition(string[] near, string[]? far)
     {
-        public string Node => node;
+        public string[] Near => near;
+
+        /// <summary>Null for all other nodes.</summary>
+        public string[]? Far => far;
         public TaskCompletionSource Healed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 

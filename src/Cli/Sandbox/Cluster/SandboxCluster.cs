@@ -6,6 +6,7 @@ using Patroni.Raft.Cli.Sandbox.Clients;
 using Patroni.Raft.Postgres.Queries;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Sites;
 
 namespace Patroni.Raft.Cli.Sandbox.Cluster;
 
@@ -23,7 +24,8 @@ internal sealed class SandboxCluster : IDisposable
     {
         Plan = plan;
         Network = new(plan.Directory);
-        Nodes = [.. SandboxDirectory.NodeNames.Select(name => new SandboxNode(name, plan.Directory, Network, http, Password))];
+        Nodes = [.. SandboxDirectory.NodeNames.Select((name, i) =>
+            new SandboxNode(name, plan.Directory, Network, http, Password) { Site = plan.Settings.Sites?[i] })];
     }
 
     public ClusterPlan Plan { get; }
@@ -93,6 +95,9 @@ internal sealed class SandboxCluster : IDisposable
         }
     }
 
+    /// <summary>The nodes in the same site. Without <c>--sites</c>, each node is a site of its own.</summary>
+    public SandboxNode[] SiteOf(SandboxNode node) => [.. Nodes.Where(other => other == node || (node.Site is not null && other.Site == node.Site))];
+
     public string LogTails() => $"The agents' logs end with:\n{string.Join('\n', Nodes.Select(static node => node.LogTail()))}";
 
     /// <summary>Copies the logs of the agents and of PostgreSQL.</summary>
@@ -124,7 +129,7 @@ internal sealed class SandboxCluster : IDisposable
         JsonNode[] members = [.. JsonNode.Parse(body)?["members"]?.AsArray().OfType<JsonNode>() ?? []];
         bool isHealthy = members.Count(static member => (string?)member["state"] == "streaming") == Nodes.Count - 1
             && members.DistinctBy(static member => (int?)member["timeline"]).Count() == 1
-            && members.Count(static member => (string?)member["role"] is "sync_standby" or "quorum_standby") >= SynchronousStandbys;
+            && members.Count(static member => (string?)member["role"] is "sync_standby" or "quorum_standby") >= SynchronousStandbys(primary);
         if (!isHealthy) return null;
         // Directly after a fault, the agents may still report the earlier state.
         await using var connection = new WorkloadConnection(primary.ConnectionString("postgres"));
@@ -139,12 +144,19 @@ internal sealed class SandboxCluster : IDisposable
         }
     }
 
-    private int SynchronousStandbys => Plan.Settings.Dynamic.SynchronousMode switch
+    private int SynchronousStandbys(SandboxNode primary)
     {
-        SynchronousMode.Off => 0,
-        SynchronousMode.Quorum => Nodes.Count - 1,
-        _ => Math.Min(Plan.Settings.Dynamic.SynchronousNodeCount, Nodes.Count - 1),
-    };
+        DynamicConfiguration settings = Plan.Settings.Dynamic;
+        SiteChoice sites = primary.Site is null ? default : new(settings.Sites.CrossSite, primary.Site);
+        List<SandboxNode> allowed = [.. Nodes.Where(node => node != primary && sites.Allows(node.Site))];
+        int count = Math.Min(settings.SynchronousNodeCount, allowed.Count);
+        return settings.SynchronousMode switch
+        {
+            SynchronousMode.Off => 0,
+            SynchronousMode.Quorum => Math.Max(count, sites.Split(allowed, static node => node.Site, settings).Preferred.Count),
+            _ => count,
+        };
+    }
 
     private JsonObject Document(bool isRelayed)
     {

@@ -18,6 +18,8 @@ internal sealed class SandboxNode(string name, SandboxDirectory directory, Relay
 
     public string Name => name;
 
+    public string? Site { get; init; }
+
     public int PostgresPort { get; } = network.Reserve();
 
     public string ApiUrl => $"http://127.0.0.1:{apiPort}";
@@ -42,7 +44,7 @@ internal sealed class SandboxNode(string name, SandboxDirectory directory, Relay
     public JsonObject Section(bool isRelayed)
     {
         string Advertised(int port) => $"127.0.0.1:{(isRelayed ? network.Relay(name, port) : port)}";
-        return new()
+        JsonObject section = new()
         {
             ["restapi"] = new JsonObject { ["listen"] = $"127.0.0.1:{apiPort}", ["connect_address"] = Advertised(apiPort) },
             ["raft"] = new JsonObject
@@ -56,6 +58,8 @@ internal sealed class SandboxNode(string name, SandboxDirectory directory, Relay
                 ["parameters"] = new JsonObject { ["unix_socket_directories"] = directory.RuntimeOf(name) },
             },
         };
+        if (Site is not null) section["site"] = Site;
+        return section;
     }
 
     public void StartAgent()

@@ -27,6 +27,9 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
         "remove_data_directory_on_diverged_timelines",
     ];
 
+    /// <summary>The site of each node; null without <c>--sites</c>.</summary>
+    public IReadOnlyList<string>? Sites { get; init; }
+
     public bool IsSynchronous => Dynamic.SynchronousMode != SynchronousMode.Off;
 
     public TimeSpan Ttl => TimeSpan.FromMilliseconds(Dynamic.TtlMs);

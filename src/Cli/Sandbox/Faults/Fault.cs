@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Patroni.Raft.Cli.Sandbox.Faults;
 
 /// <summary>The faults of the sandbox. A seed's schedule depends on this order.</summary>
-internal enum FaultKind { HostCrash, PostgresCrash, Freeze, AgentCrash, Switchover, Partition }
+internal enum FaultKind { HostCrash, PostgresCrash, Freeze, AgentCrash, Switchover, Partition, SiteLost, LinkCut }
 
 /// <summary>One fault of the primary. The text form is <c>KIND[:DELAY[:DURATION]]</c>, in seconds.</summary>
 /// <param name="Kind">What happens.</param>
@@ -13,7 +13,8 @@ internal sealed record Fault(FaultKind Kind, decimal Delay = 1, decimal? Duratio
 {
     private const int LongestSeconds = 86_400;
 
-    public static IReadOnlyList<string> Names { get; } = ["host-crash", "postgres-crash", "freeze", "agent-crash", "switchover", "partition"];
+    public static IReadOnlyList<string> Names { get; } =
+        ["host-crash", "postgres-crash", "freeze", "agent-crash", "switchover", "partition", "site-lost", "link-cut"];
 
     public string Name => Names[(int)Kind];
 

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using Patroni.Raft.Cli.Sandbox.Checking;
 using Patroni.Raft.Cli.Sandbox.Clients;
 using Patroni.Raft.Cli.Sandbox.Cluster;
@@ -17,6 +18,7 @@ internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger)
         Task LastAsync() => fault.Duration is { } seconds ? Task.Delay(TimeSpan.FromSeconds((double)seconds), cancellation)
             : Poll.ForAsync($"a failover from {primary.Name}", cluster.Patience, () => cluster.PrimaryAsync(except: primary), cancellation);
 
+        Task OutlastLeaseAsync() => fault.Duration is null ? Task.Delay(2 * cluster.Plan.Settings.Ttl, cancellation) : LastAsync();
         switch (fault.Kind)
         {
             case FaultKind.HostCrash:
@@ -45,7 +47,26 @@ internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger)
                 await LastAsync();
                 cluster.Network.Heal();
                 break;
+            case FaultKind.SiteLost:
+                SandboxNode[] lost = cluster.SiteOf(primary);
+                foreach (SandboxNode node in lost) node.Crash();
+                await (lost.Length * 2 < cluster.Nodes.Count ? LastAsync() : OutlastLeaseAsync());
+                break;
+            case FaultKind.LinkCut:
+                SandboxNode[] near = cluster.SiteOf(primary), far = cluster.SiteOf(await FarSideAsync([.. cluster.Nodes.Except(near)]));
+                cluster.Network.Cut([.. near.Select(static node => node.Name)], [.. far.Select(static node => node.Name)]);
+                await OutlastLeaseAsync();
+                cluster.Network.Heal();
+                break;
         }
+    }
+
+    /// <summary>The Raft leader if it is among these nodes, because the primary needs that link for its lease.</summary>
+    private static async Task<SandboxNode> FarSideAsync(SandboxNode[] others)
+    {
+        foreach (SandboxNode node in others)
+            if (await node.GetAsync("/patroni") is { } body && (string?)JsonNode.Parse(body)?["raft"]?["role"] == "leader") return node;
+        return others[0];
     }
 
     // A standby that lags under the command's load is refused as a candidate until it has caught up.

@@ -1,0 +1,30 @@
+using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Bootstrap;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.Effects;
+using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Reasons;
+
+namespace Patroni.Raft.StateMachine.StandbyCluster;
+
+/// <summary>Replaces the standby leader's data with a clone of the remote primary. The member keeps the lease meanwhile.</summary>
+internal static class RebuildDecisions
+{
+    private const string Reason = "an operator requested a rebuild of the standby cluster";
+
+    /// <summary>The steps until the old data is gone. The removal first checks that the remote primary answers.</summary>
+    internal static Decision Begin(NodeView view)
+    {
+        if (view.Server is not ServerStopped) return Decision.Do(NodeRule.OperatorReinitialize, Reason, new RunAction(new StopAction(false)));
+        return view.Data is NoData ? Clone(view) : Decision.Do(NodeRule.OperatorReinitialize, Reason,
+            new RunAction(new RemoveDataAction(DataPermits.PermitFor(view, DataDefect.OperatorRequest, Reason)) { ReplacedBy = RemotePrimary.Name }));
+    }
+
+    internal static Decision Clone(NodeView view) =>
+        view.Data is UnfinishedData ? BootstrapDecisions.RemoveUnfinished(view)
+        : RetryRules.TooSoonHere(view, ActionKind.Clone)
+            ? Decision.Wait(NodeRule.FollowCloneFailed, $"cloning from the remote primary failed: {RetryRules.WhyLater(view, ActionKind.Clone)}")
+            : Decision.Do(NodeRule.FollowClone, "cloning from the remote primary", new RunAction(new CloneAction(RemotePrimary.Name)));
+}
