@@ -38,6 +38,17 @@ public sealed class FaultTests : IDisposable
     }
 
     [Fact]
+    public async Task Lost_site_and_cut_link_lose_no_commit()
+    {
+        File.WriteAllText(Path.Combine(project.Root, "sites.yml"),
+            "{ttl: 5, loop_wait: 1, retry_timeout: 1.5, synchronous_mode: true, synchronous_cross_site: remote_only}");
+        await project.Start("patroni-raft sandbox --config sites.yml --sites east,west,north --schedule link-cut:0:6,site-lost:0 --no-shrink --json report.json")
+            .EndsWithAsync(0);
+        Assert.Equal([("link-cut", 0), ("site-lost", 0)],
+            project.Report["runs"]![0]!["faults"]!.AsArray().Select(static fault => ((string)fault!["fault"]!, (int)fault["lost_commits"]!)));
+    }
+
+    [Fact]
     public async Task Failure_of_a_repeated_command_is_replayed_with_the_pending_fault()
     {
         // The pipeline ends only if its writer gets SIGPIPE.
