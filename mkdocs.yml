@@ -44,6 +44,7 @@ nav:
       - safety.md
       - synchronous.md
       - topologies.md
+      - sites.md
       - stalls.md
       - data-protection.md
       - glossary.md
