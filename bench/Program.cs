@@ -100,7 +100,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "sites"]).SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -150,6 +150,11 @@ try
         var counts = new LoadOptions(Number("idle-switchovers", 50), Number("switchovers", 10), Number("kills", 3), Number("bootstraps", 5),
             Number("crashes", 15), Number("baseline-runs", 3), Number("patroni-crashes", 1), Number("scale", 30), Number("wal-mib", 64));
         exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
+    }
+
+    if (only.Contains("sites"))
+    {
+        exitCode = await new SiteTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])], Number("runs", 3)).PrintAsync(stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("rejoin"))

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -21,6 +22,8 @@ internal sealed class AbstractLog(World world)
     private long electAt = -1;
     private int group;
     private int formedAt;
+    private bool isProbing;
+    private SimNode? successor;
 
     public IReadOnlyList<LogEntry> Entries => entries;
     public ClusterState State => entries.Count == 0 ? ClusterState.Empty : entries[^1].Result.State;
@@ -62,6 +65,7 @@ internal sealed class AbstractLog(World world)
             electAt = -1;
         }
         if (!CanCommit) return;
+        if (world.CutSites.Length > 0 && !isProbing) ProbeLinks();
         foreach (SimNode node in world.Nodes)
         {
             if (!node.AgentUp || !node.InGroup || node.CannotReceive) continue;
@@ -78,12 +82,34 @@ internal sealed class AbstractLog(World world)
         electAt = world.Now + world.Rng.Between(1, withinMs);
     }
 
+    /// <summary>Gives the Raft leadership to a voter, after the time of an election.</summary>
+    public void Transfer(SimNode target)
+    {
+        if (target == Leader) return;
+        (Leader!.Log.BelievesToLead, successor) = (false, target);
+        DropLeader(1200);
+    }
+
+    /// <summary>As the agent: the Raft leader notices silent voters, has the links probed, and follows the product's rule.</summary>
+    private void ProbeLinks()
+    {
+        isProbing = true;
+        world.After(world.Rng.Between(1800, 3000), () =>
+        {
+            isProbing = false;
+            if (!CanCommit) return;
+            var reach = world.Nodes.Where(static node => node.IsConnected).ToDictionary(static node => node.Name.Value, node =>
+                world.Nodes.Where(other => other != node && world.CanReach(node, other)).Select(static other => other.Name.Value).ToImmutableHashSet());
+            if (RaftPlacement.BetterLeader(Leader!.Name.Value, State.Leader?.Value, reach) is { } better) Transfer(world.NodeOf(new(better))!);
+        });
+    }
+
     private void Elect()
     {
         electAt = -1;
         if (!HasQuorum) return;
         SimNode[] able = [.. world.Nodes.Where(node => node.IsConnected && Votes(node))];
-        Leader = world.Rng.Pick(able);
+        (Leader, successor) = (successor ?? world.Rng.Pick(able), null);
         Leader.Log.BelievesToLead = true;
         nextIndex++;
         world.Trace.Add(world.Now, "raft", $"{Leader.Name} leads the group");
@@ -242,8 +268,8 @@ internal sealed class AbstractLog(World world)
         return result with { State = result.State with { FailsafeTopology = before.FailsafeTopology, Lineage = before.Lineage } };
     }
 
-    private static System.Collections.Immutable.ImmutableSortedDictionary<NodeName, Member> WithFences(
-        System.Collections.Immutable.ImmutableSortedDictionary<NodeName, Member> members, Func<NodeName, ModeOrder?> fenceOf) =>
+    private static ImmutableSortedDictionary<NodeName, Member> WithFences(
+        ImmutableSortedDictionary<NodeName, Member> members, Func<NodeName, ModeOrder?> fenceOf) =>
         members.SetItems(members.Values.Select(member => KeyValuePair.Create(member.Name, member with { Fence = fenceOf(member.Name) })));
 
     private static SyncState WithPresentData(ClusterState state) => state.Sync with
@@ -254,7 +280,7 @@ internal sealed class AbstractLog(World world)
     private const ulong Recounting = ulong.MaxValue - 1;
 
     /// <summary>The set changed and the pledges stay; they are counted once more, by how many the new set needs.</summary>
-    private ApplyResult Keep(ApplyResult result, System.Collections.Immutable.ImmutableArray<SyncMember> pledges)
+    private ApplyResult Keep(ApplyResult result, ImmutableArray<SyncMember> pledges)
     {
         LeaderLease lease = result.State.Lease! with { Pledges = pledges };
         if (pledges.Length > result.State.Sync.Quorum)

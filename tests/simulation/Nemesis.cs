@@ -41,7 +41,7 @@ internal sealed partial class Nemesis(World world)
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
         if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
-            || world.Archive.IsOn)
+            or Plot.Sites || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);
@@ -61,6 +61,11 @@ internal sealed partial class Nemesis(World world)
         if (world.Now < quietUntil)
         {
             world.At(quietUntil, Next);
+            return;
+        }
+        if (world.Options.Sites is { } sites)
+        {
+            PrepareSites(sites);
             return;
         }
         if (Plot is Plot.Operations or Plot.SiteOperations or Plot.Upgrades)
@@ -377,6 +382,7 @@ internal sealed partial class Nemesis(World world)
         away.Clear();
         world.CutLinks.Clear();
         world.BrokenLink = null;
+        world.CutSites = [];
         if (world.Remote is { } remote) remote.IsCut = false;
         CalmLog();
         (world.LossRate, world.DuplicateRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0, 0);

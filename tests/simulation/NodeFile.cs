@@ -22,7 +22,7 @@ internal sealed class NodeFile
             RestoresFromArchive = world.Archive.IsOn,
             FailoverPriority = world.Rng.Chance(0.1) ? world.Rng.Between(1, 3) : 1,
             // Two members must want to remove their data at once before an ignored turn shows.
-            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades)
+            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades or Plot.Sites)
                 && world.Options.Mutation != Mutation.RecloneTurnIgnored,
             RemoveDataOnRewindFailure = world.Rng.Chance(0.3),
             RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6) || world.Options.Mutation == Mutation.RecloneTurnIgnored,
@@ -30,6 +30,7 @@ internal sealed class NodeFile
         JsonObject tags = [];
         if (world.Options.Plot == Plot.Standbys) tags["clonefrom"] = true;
         if (world.Options.Plot == Plot.Features && node.HasPostgres) DrawFeatures(world, tags);
+        if (node.HasPostgres && world.Options.Sites is { } sites) tags[MemberTags.SiteKey] = sites.SiteOf(node.Name);
         if (Traits.FailoverPriority != 1) tags["failover_priority"] = Traits.FailoverPriority;
         TagsJson = tags.ToJsonString();
     }

@@ -6,6 +6,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -428,7 +429,8 @@ internal sealed class Oracle(World world)
         if (!world.Options.Synchronous || state.Settings.SynchronousMode == SynchronousMode.Off) return null;
         SimNode leader = world.NodeOf(state.Leader!.Value)!;
         int wanted = Math.Min(state.Settings.SynchronousNodeCount,
-            world.Nodes.Count(node => leader.Pg.Serves(node) && !node.File.TagsJson.Contains("nosync", StringComparison.Ordinal)));
+            world.Nodes.Count(node => leader.Pg.Serves(node) && !node.File.TagsJson.Contains("nosync", StringComparison.Ordinal)
+                && SiteChoice.Of(state, leader.Name).Allows(SiteChoice.SiteOf(state, node.Name))));
         SyncNames names = leader.Pg.Sync.Names;
         SyncMemory memory = leader.Core.State.Sync;
         // The last standby waits for people, and commits wait for one, whatever it is called.

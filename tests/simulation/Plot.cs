@@ -87,4 +87,6 @@ internal enum Plot
     /// two servers fail.
     /// </summary>
     Features,
+    /// <summary>The seed enumerates a <see cref="SiteCase"/>: one site is lost, or one link between two sites is cut, and the fault stays in place.</summary>
+    Sites,
 }

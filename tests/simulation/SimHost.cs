@@ -73,7 +73,7 @@ internal abstract class SimHost
     public bool CannotReceive { get; set; }
     public long SlowApplyUntil { get; set; }
     /// <summary>Whether messages of the Raft group reach it, and its own the group.</summary>
-    public bool InGroup => Group == 0 && !RaftCut && !RaftDisk.Hangs && HostUp && !IsFrozen;
+    public bool InGroup => Group == 0 && !RaftCut && !RaftDisk.Hangs && HostUp && !IsFrozen && !world.AreSitesCut(this, world.Log.Leader);
     public bool IsConnected => AgentUp && InGroup && CanSend && !CannotReceive;
 
     public bool HostUp { get; private set; } = true;

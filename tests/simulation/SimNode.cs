@@ -196,7 +196,8 @@ internal sealed class SimNode : SimHost
         Raft = new()
         {
             Address = $"{Name}:7000",
-            Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind),
+            Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind)
+            { Site = HasPostgres || State.FeatureLevel < FeatureLevels.CrossSiteLevel ? null : world.Options.Sites?.SiteOf(Name) },
             Timers = Log.Clock,
             LeadsGroup = Log.BelievesToLead,
             DiskProbe = RaftDisk.Probe(startedMs),
@@ -465,7 +466,7 @@ internal sealed class SimNode : SimHost
             case LookAgain:
                 Wake();
                 break;
-            case ConfirmName or RunCallback or RetryUpstream or AnswerStillStarting or TendWatchdog:
+            case ConfirmName or RunCallback or RetryUpstream or AnswerStillStarting or TendWatchdog or LookAtRemoteSlots:
                 // The models have nothing that these effects would change.
                 break;
             default:

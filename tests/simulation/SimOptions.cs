@@ -22,6 +22,9 @@ internal sealed record SimOptions
     public Mutation Mutation { get; init; }
     /// <summary>What the nemesis is after.</summary>
     public Plot Plot { get; init; }
+
+    /// <summary>The case of <see cref="Plot.Sites"/>; null in other plots.</summary>
+    public SiteCase? Sites { get; init; }
     /// <summary>Whether the run writes down what happens.</summary>
     public bool Traced { get; init; }
     /// <summary>By which invariants a violation is run once more and written down; empty for all.</summary>
@@ -96,7 +99,7 @@ internal sealed record SimOptions
     public static SimOptions Of(ulong seed, Mutation mutation = Mutation.None, Plot plot = Plot.None)
     {
         SimOptions options = Shape(seed, mutation, plot);
-        if (!options.Synchronous) return options;
+        if (!options.Synchronous || plot == Plot.Sites) return options;
         // Where every standby must answer, one that has disconnected is enough.
         string mode = new Rng(seed ^ 0x5C5C).Pick(mutation is Mutation.PledgeTooFew or Mutation.SetChangedAfterPledge ? QuorumModes : SynchronousModes);
         if (plot == Plot.CatchUp) mode = "\"synchronous_mode\":true,\"synchronous_mode_strict\":true";
@@ -226,9 +229,22 @@ internal sealed record SimOptions
             {
                 DataNodes = rng.Between(4, 5),
                 Witnesses = 1,
-                BootstrapConfigJson = rng.Pick(ShortTimings),
+                BootstrapConfigJson = rng.Pick(ShortTimings)[..^1]
+                    + $$""","synchronous_cross_site":"{{rng.Pick(["any", "prefer_local", "prefer_remote", "balanced"])}}"}""",
                 RaftTrouble = false,
                 Synchronous = rng.Chance(0.6),
+            },
+            Plot.Sites => options with
+            {
+                Sites = SiteCase.Of(seed),
+                DataNodes = SiteCase.Of(seed).Layout.Length,
+                Witnesses = 1 - (SiteCase.Of(seed).Layout.Length % 2),
+                BootstrapConfigJson = $$"""{"ttl":10,"loop_wait":2,"retry_timeout":3,{{SiteCase.ModeOf(seed)}}}""",
+                Synchronous = !SiteCase.ModeOf(seed).EndsWith(":false", StringComparison.Ordinal),
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                ChaosMs = 120_000,
             },
             Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },

@@ -27,7 +27,8 @@ public sealed class SimulationTests(ITestOutputHelper output)
     {
         Plot plot = Enum.Parse<Plot>(plotName);
         ulong start = Number("SIM_SEED") ?? Number("SIM_START") ?? 1;
-        ulong recorded = plot == Plot.None ? 1000u : 100u, count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? recorded : 1;
+        ulong recorded = plot switch { Plot.None => 1000u, Plot.Sites => 2 * (uint)SiteCase.Count, _ => 100u };
+        ulong count = Number("SIM_SEED") is null ? Number("SIM_SEEDS") ?? recorded : 1;
         var watch = Stopwatch.StartNew();
         List<SimResult> failed = [];
         var decided = new IReadOnlyDictionary<string, int>[count];

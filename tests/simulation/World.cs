@@ -131,7 +131,8 @@ internal sealed class World
         At(0, Physics);
         At(0, RaftTick);
         Nemesis.Begin();
-        RunUntil(Options.ChaosMs, static () => false);
+        if (!RunUntil(Options.ChaosMs, () => Nemesis.HasJudgedSites) && Options.Sites is not null)
+            throw new InvariantViolation("op", $"the cluster was never ready for the fault: {Oracle.WhyNotWhole()}");
         Nemesis.Heal();
         (Archive.LongestArchiveMs, Archive.Tools) = (50, default);
         Trace.Add(Now, "world", "healed: from here on everything must become whole");
@@ -212,7 +213,13 @@ internal sealed class World
         node == Log.Leader ? Rng.Between(0, 3) : Rng.Between(1, 12) + (Now < node.SlowApplyUntil ? Rng.Between(0, 4000) : 0);
 
     public bool CanReach(SimHost from, SimHost to) => from.HostUp && to.HostUp && !from.HostIsFrozen && !to.HostIsFrozen && from.Group == to.Group
-        && BrokenLink != (from, to) && BrokenLink != (to, from);
+        && BrokenLink != (from, to) && BrokenLink != (to, from) && !AreSitesCut(from, to);
+
+    /// <summary>Two sites between which nothing passes, including Raft.</summary>
+    public string[] CutSites { get; set; } = [];
+
+    public bool AreSitesCut(SimHost one, SimHost? other) => CutSites is [var first, var second] && other is not null
+        && (Options.Sites!.SiteOf(one.Name), Options.Sites.SiteOf(other.Name)) is var pair && (pair == (first, second) || pair == (second, first));
 
     /// <summary>Two hosts that cannot reach each other, although both reach the Raft leader and all other hosts.</summary>
     public (SimHost, SimHost)? BrokenLink { get; set; }
@@ -261,7 +268,7 @@ internal sealed class World
         if (upstream is null || upstream == standby || !CanReach(standby, upstream) || upstream.Pg.IsHung || Now < upstream.Pg.RefusesUntil) return false;
         if (upstream.Pg.IsWalledOff) return false;
         // The other plots let the stream break during a shutdown, which is a fault that makes a switchover fail.
-        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness
+        bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness or Plot.Sites
             && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
         if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;

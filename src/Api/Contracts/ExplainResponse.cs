@@ -22,8 +22,8 @@ public sealed record SiteLossInfo(
     string Site,
     [Doc("Whether clients can commit after the loss.")] bool Survives,
     [Doc("Whether the other voters are a Raft majority.")] bool Majority,
-    [Doc("The leader after the loss: the present one, or the member that would be elected.")] string? Leader,
-    [Doc("The result as a sentence, with the next step.")] string Message);
+    [Doc("The result as a sentence, with the next step.")] string Message,
+    [Doc("The leader after the loss: the present one, or the member that would be elected.")] string? Leader = null);
 
 /// <summary>The current leader, or the reasons why there is none. <c>kind</c> names a <c>SituationKind</c>.</summary>
 public sealed record SituationInfo(

@@ -24,6 +24,9 @@ internal sealed class ExplainDocument(INode node)
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
         Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs);
+        // The advice for a lost quorum would create a second primary here.
+        if (view.Snapshot.Report.Problems.Items.FirstOrDefault(static one => one.Code == ProblemCodes.Superseded) is { } left)
+            now = now with { Headline = $"{view.Snapshot.Self} has left its Raft group.", Reasons = [$"{left.Message}."], NextSteps = null };
         ImmutableArray<SiteVerdict> sites = SiteSurvival.Assess(state);
         return new(
             Now: new(now.Kind.ToString(), now.Headline, now.Reasons,
@@ -47,11 +50,12 @@ internal sealed class ExplainDocument(INode node)
     }
 
     private static SiteLossInfo InfoOf(ClusterState state, SiteVerdict verdict) => new(
-        verdict.Site, verdict.Obstacle is null, verdict.HasMajority, verdict.Leader?.Value,
+        verdict.Site, verdict.Obstacle is null, verdict.HasMajority,
         verdict.Obstacle is { } obstacle ? $"the loss of site {verdict.Site} would stop writes: {obstacle}"
         : verdict.Leader == state.Leader ? $"after the loss of site {verdict.Site}, {verdict.Leader} would stay the leader"
         : $"after the loss of site {verdict.Site}, {verdict.Leader} would take over"
-            + (state.Sync.Leader is null ? ", and the latest commits could be lost" : ""));
+            + (state.Sync.Leader is null ? ", and the latest commits could be lost" : ""),
+        verdict.Leader?.Value);
 
     private long? LeaseAgeMs(NodeSnapshot snapshot) =>
         snapshot is { State.Lease: not null, LeaseAtMs: > 0 } ? Math.Max(0, node.NowMs - snapshot.LeaseAtMs) : null;

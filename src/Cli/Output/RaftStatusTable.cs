@@ -50,7 +50,8 @@ public static class RaftStatusTable
         var table = PrettyTable.Draw($" Raft group: {members?.ClusterId} ", Columns, rows);
         var links = (cut ?? []).GroupBy(static link => link.From, static link => link.To)
             .Select(static from => $"Cut link: {from.Key} cannot reach {string.Join(", ", from)}. Check the network between these nodes.\n");
-        return $"{table}\n{Verdict(survey, leader)}\n{string.Concat(links)}";
+        return $"{table}\n{Verdict(survey, leader)}\n{string.Concat(links)}"
+            + (cut is [_, ..] ? "While a link is cut, the loss of another voter can end the quorum sooner than stated.\n" : "");
     }
 
     private static SettingMap Document(GroupSurvey survey, string? clusterId, SurveyedVoter? leader, long? commit, List<Row> nodes)
@@ -87,6 +88,11 @@ public static class RaftStatusTable
         int voters = survey.Voters.Length, answering = survey.Voters.Count(v => v.Status is not null), needed = VoterArithmetic.Majority(voters);
         string count = string.Create(CultureInfo.InvariantCulture,
             $"{answering} of {voters} voters respond, {needed} {(needed == 1 ? "vote is" : "votes are")} needed");
+        if (leader is null && survey.Voters.FirstOrDefault(static voter => voter.Status?.Removed == true) is { } left)
+        {
+            return $"{left.Name} has left this Raft group, after a removal or 'raft force-new-cluster'. See its agent log, and docs/membership.md.";
+        }
+
         if (answering < needed)
         {
             return $"No quorum: {count}. Failover and configuration changes are impossible. "

@@ -20,7 +20,7 @@ internal sealed class SandboxVerb
     private readonly Option<string?> binDirectory =
         Text("--bin-dir", "DIR", "Directory of the PostgreSQL binaries. The default is PATH, then the newest installed version");
     private readonly Option<string?> transport = Text("--transport", "", "Network protocol for Raft (default: tcp)").OneOf("tcp", "http");
-    private readonly Option<string?> sites = Text("--sites", "SITE,SITE,SITE", "Sites of the three nodes. Adds site-lost and link-cut to the random faults");
+    private readonly Option<string?> sites = Text("--sites", "SITE,SITE,SITE", "Sites of the three nodes. The random faults then include site-lost and link-cut");
     private readonly Option<int?> runs = Number("--runs", "Number of runs, each on a new cluster (default: 1)");
     private readonly Option<long?> seed = new("--seed")
     { Description = "Seed of the first run's schedule (default: random)", HelpName = "N", CustomParser = r => Values.WholeNumber<uint>("--seed")(r) };

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Operations;
 using Command = System.CommandLine.Command;
 
@@ -315,8 +316,9 @@ internal static class SwitchoverVerbs
 
         var result = answer.Code == ReplyCodes.HandoverUnknown ? "result unknown" : "failed";
         terminal.Output.WriteLine($"{char.ToUpperInvariant(wish.Action[0])}{wish.Action[1..]} {result}, details: {answer.Status}, {answer.Body}");
-        if (wish.IsSwitchover && answer.Status == 412 && view.Members.Any(static m => m.Role is "sync_standby" or "quorum_standby")
-            && view.Members.Any(m => m.Role == "replica" && (m.Name == candidate || (wish.Site is not null && m.Site == wish.Site))))
+        if (wish.IsSwitchover && answer.Status == 412
+            && view.Members.Any(m => m.Role == "replica" && (m.Name == candidate || (wish.Site is not null && m.Site == wish.Site)))
+            && DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(cancellation))).SynchronousMode != SynchronousMode.Off)
             terminal.Error.WriteLine("To switch over to a replica that is not synchronous, add --make-synchronous.");
         return 1; // patronictl ends with 0 here; a script would take it for done.
     }

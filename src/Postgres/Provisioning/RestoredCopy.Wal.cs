@@ -44,7 +44,7 @@ public sealed partial class RestoredCopy
             Clear(next);
             File.CreateSymbolicLink(next, target);
             Exchange(next, own);
-            Directory.Delete(next, recursive: true);
+            Clear(next);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

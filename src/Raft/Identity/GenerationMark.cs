@@ -11,7 +11,7 @@ namespace Patroni.Raft.Raft.Identity;
 /// </summary>
 internal static class GenerationMark
 {
-    private const string FileName = "superseded.raft";
+    public const string FileName = "superseded.raft";
 
     /// <summary>The newer generation; 0 if the file is missing, or the directory has since reached that generation.</summary>
     /// <exception cref="LogDamagedException">The file is damaged.</exception>

@@ -43,13 +43,19 @@ public static class ForceNewCluster
             throw NoLog(directory.Files.Path);
         }
 
-        GroupIdentity identity;
+        var identity = meta.Identity.IsKnown
+            ? meta.Identity with { Generation = meta.Identity.Generation + 1 }
+            : new GroupIdentity(Guid.NewGuid(), 1);
         var member = ClusterMemberId.FromEndPoint(self);
         try
         {
-            identity = meta.Identity.IsKnown
-                ? meta.Identity with { Generation = Math.Max(meta.Identity.Generation, GenerationMark.Load(directory.Files, meta.Identity)) + 1 }
-                : new GroupIdentity(Guid.NewGuid(), 1);
+            if (GenerationMark.Load(directory.Files, meta.Identity) is > 0 and var newer)
+            {
+                throw new RaftStartException(RaftStartFailure.Configuration,
+                    $"Another node has already created generation {newer} of this cluster, so a further one would cause split brain. Join that cluster "
+                        + $"instead. If all its nodes are permanently lost too, delete {Path.Combine(directory.Files.Path, GenerationMark.FileName)} first.");
+            }
+
             // The member list comes last: without it in the log, a crash before leaves the old group.
             await using var store = LogStore.Open(directory.Files, new LogStoreOptions(), member);
             await store.OpenTermAsync();

@@ -32,7 +32,10 @@ internal static class OperationHandlers
     public static Outcome End(ApplyContext context, EndOperation c)
     {
         Requester? by = context.By ?? context.State.Operation?.By;
-        return Close(context, c.Status, c.Reason) ?? ApplyInner(context, c.With, by);
+        bool isRebuilt = c.Status == OperationStatus.Succeeded && context.State.Operation?.Kind == Operation.Rebuild;
+        if (Close(context, c.Status, c.Reason) is { } refusal) return refusal;
+        if (isRebuilt && context.State.Following is { } following) context.State = context.State with { Following = following with { Discarded = null } };
+        return ApplyInner(context, c.With, by);
     }
 
     public static Outcome Report(ApplyContext context, ReportTask c)
@@ -46,7 +49,12 @@ internal static class OperationHandlers
         if (context.MoveOperation(OperationTrigger.Report, next, null) is { } refusal) return refusal;
         // The timelines that the cluster wrote before its demotion went with the standby leader's data.
         if (c.State is TaskState.Begun or TaskState.Done && context.State.RebuildsLeader)
-            context.State = context.State with { Following = new(context.State.Following!.RequestIndex) { HasBegun = true } };
+        {
+            ImmutableArray<SyncMember> old = [.. context.State.Members.Values
+                .Where(member => member.Name != c.Node && member.Report.Incarnation != Incarnation.None)
+                .Select(static member => new SyncMember(member.Name, member.Report.Incarnation))];
+            context.State = context.State with { Following = new(context.State.Following!.RequestIndex) { HasBegun = true, Discarded = old } };
+        }
         return ApplyInner(context, c.Touch, null);
     }
 

@@ -111,7 +111,7 @@ public static class ReadinessDecisions
     {
         if (view.Observed.Raft.NewerGeneration is not (> 0 and var generation)) return null;
         string reason = $"'raft force-new-cluster' created generation {generation} of this cluster without this node, so PostgreSQL must not accept writes "
-            + "here. The data is kept. Save the rows that only this node has, then empty both data directories and join again (docs/membership.md)";
+            + "here. The data is kept. Stop the agent, save the rows that only this node has, and join the new cluster as docs/membership.md describes";
         if (view.Observed.Action.Running is ActionKind.StartPrimary or ActionKind.Promote or ActionKind.Restart && view.MayBeWritable)
             return Decision.Do(NodeRule.RaftSuperseded, reason, new CancelAction(), new Fence());
         if (view.Server is not ServerStopped && (view.MayBeWritable || ServerFacts.RunsAsPrimary(view.Server)))

@@ -38,7 +38,7 @@ internal static class MemoryUpdate
                 StallLimits.LimitMs(world)),
             Operation = world.Raft.LeadsGroup ? OperationProgress.Observe(known.Operation, new(world.State, world.UnixNowMs)) : null,
             Switchover = AutomaticSwitchover.Observe(known.Switchover, world),
-            DemotionMark = world.State.Following is { HasBegun: false } && server is PrimaryServer primary ? known.DemotionMark ?? (now, primary.WriteLsn) : null,
+            DemotionMark = DemotionDecisions.ObserveMark(known.DemotionMark, world),
             Clients = known.Clients.Observe(world.State, now),
         };
     }

@@ -34,7 +34,9 @@ public sealed record AutomaticSwitchover(string Kind, NodeName Candidate, long S
         if (Recent(state, SwitchoverParameters.SiteReturn, unixNowMs - DayMs) >= MostReturns)
             return $"the return was tried {MostReturns} times within 24 hours; when {site} is stable, {command}";
         TakeoverAssessment choice = Candidates(state, site);
-        return choice.Best(ObstacleKind.Lag) is null ? $"no member in {site} can take over ({choice.Refusals})" : null;
+        return choice.Verdicts.IsEmpty ? SwitchoverPlanner.NoReplicaIn(state, site)
+            : choice.Best(ObstacleKind.Lag) is null ? $"no member in {site} can take over ({choice.Refusals})"
+            : null;
     }
 
     /// <summary>The switchover whose reason holds now, or null. The wait begins again when the candidate changes.</summary>
@@ -55,12 +57,15 @@ public sealed record AutomaticSwitchover(string Kind, NodeName Candidate, long S
     {
         (long delayMs, long windowMs) = Kind == SwitchoverParameters.VipMove ? (CarrierMs, CarrierWindowMs) : (state.Settings.Sites.ReturnDelayMs, DayMs);
         if (nowMs - SinceMs < delayMs << Recent(state, Kind, unixNowMs - windowMs)) return null;
+        // An attempt counts towards the limit, so it is not spent on a candidate that lags.
+        if (Candidates(state, null).Only(Candidate).Best() is null) return null;
         string parameters = JsonSerializer.Serialize(new SwitchoverParameters(Candidate.Value), OperationParameters.Default.SwitchoverParameters);
         return OperationRules.Start(Kind, parameters, new(state, unixNowMs)).Command;
     }
 
     private static TakeoverAssessment Candidates(ClusterState state, string? site) =>
-        new(SwitchoverPlanner.Assess(state).Only(null, site).Verdicts.RemoveAll(one => Fitness.LacksCarrier(state, one.Member.Name)));
+        new([.. SwitchoverPlanner.Assess(state).Only(null, site).Verdicts.Select(one => !Fitness.LacksCarrier(state, one.Member.Name) ? one
+            : one with { Obstacles = [new(ProblemCodes.NoCarrier, "the interface for the virtual IP has no carrier", ObstacleKind.Lasting)] })]);
 
     private static int Recent(ClusterState state, string kind, long sinceUnixMs) =>
         (state.Operations ?? []).Count(operation => operation.Kind == kind && operation.StartedUnixMs > sinceUnixMs);

@@ -74,7 +74,8 @@ internal sealed class DemotionPlanner() : OperationPlanner<DemotionParameters>(O
         // A logical consumer that catches up is progress.
         Lsn consumed = state.Lease!.Slots.Where(slot => state.Settings.LogicalSlotNames.Contains(slot.Name))
             .Select(static slot => slot.Position).DefaultIfEmpty().Min();
-        bool awaitsConsumer = state.Members.GetValueOrDefault(leader)?.Report.Problems.Items.Any(static one => one.Code == NodeRule.DemotionConsumer.Id) == true;
+        bool awaitsConsumer =
+            state.Members.GetValueOrDefault(leader)?.Report.Problems.Items.Any(static one => one.Code == NodeRule.DemotionConsumer.Id) == true;
         if (!state.IsStandbyCluster) return new Wait($"{leader} to stop PostgreSQL{detail}", leader, awaitsConsumer ? consumed : default);
         return operation.Step.Name == Stop
             ? new Advance(operation.Step with { Name = Follow, Node = leader, Tasks = [new(leader, TaskKind.CheckRemote)] })

@@ -52,16 +52,22 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (parameters.Token is not null && token is null) return Invalid(PromotionRules.NoToken(parameters.Token));
         if (state.Leader is not { } leader) return NotReady("Cluster has no leader, promotion is not possible");
         if (IsPromoted(state)) return NotReady("Cluster is already in the required state");
+        if (state.Members.Keys.Where(state.AwaitsRebuild).ToArray() is [_, ..] stale && !(parameters.Force && stale.Contains(leader)))
+        {
+            return NotReady($"an interrupted rebuild left old data on {string.Join(", ", stale)}; "
+                + (stale.Contains(leader) ? "run 'patroni-raft dr rebuild', or use --force to promote that data" : "run 'patroni-raft reinit' there"));
+        }
         // With a token, the leader checks the remote primary again right before the promotion.
         PromotionRisk? risk = token is not null && input.Site is null ? null : PromotionRules.WhatIsLost(input.Site, token is not null);
         if (risk is not null && (token is not null || !parameters.Force)) return NotReady($"{risk}. Nothing was changed");
         risk ??= PromotionRules.OfSilence(input.Site?.Silence);
         if (risk is not null && !parameters.Force) return NotReady($"{risk}. Nothing was changed");
         var step = new OperationStep(Promote, Milliseconds(parameters.Timeout)) { Node = leader };
+        ImmutableArray<string> gaps = [.. state.Config.OwnSettings.LogicalSlotNames.Select(feed =>
+            $"the consumer of logical slot {feed} misses every change that it has not read from the remote cluster; resynchronize the consumer"
+            + (token is null ? "" : " unless it was connected to that slot until the remote primary had stopped"))];
         if (token is null)
         {
-            ImmutableArray<string> gaps = [.. state.Config.OwnSettings.LogicalSlotNames.Select(static feed =>
-                $"the consumer of logical slot {feed} misses every change that it has not read from the remote cluster; resynchronize the consumer")];
             // If no remote server tells its position, only the archive can show whether WAL is missing.
             if (state is { FeatureLevel: >= FeatureLevels.ArchiveLevel, Settings.Remote.RestoreCommand.Length: > 0 } && input.Site?.Remote is null)
                 step = step with { Tasks = [new(leader, TaskKind.CheckArchive)] };
@@ -74,7 +80,8 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (PromotionRules.WhyUnusable(token, input.Site ?? Reported(state, leader)) is { } unusable) return NotReady($"{unusable}. Nothing was changed");
         ImmutableArray<MemberTask> tasks = [.. state.Members.Keys.Select(node => Replay(node, token))];
         return new OperationPlan.Ready(step with { Name = CatchUp, Tasks = tasks },
-            [$"Wait until the members have the WAL up to {token.ShutdownLsn}", "Check that the remote primary accepts no writes", $"Promote {leader}"]);
+            [$"Wait until the members have the WAL up to {token.ShutdownLsn}", "Check that the remote primary accepts no writes", $"Promote {leader}"])
+        { Warnings = gaps };
     }
 
     protected override OperationMove Next(Operation operation, PromotionParameters parameters, PlanInput input)

@@ -19,8 +19,9 @@ internal sealed class RebuildPlanner() : OperationPlanner<RebuildParameters>(Ope
     public override string Kind => RebuildParameters.Kind;
 
     /// <summary>Whether the running operation is going to remove that data of a replica.</summary>
-    public static bool Discards(ClusterState state, NodeName replica, Incarnation data) =>
-        state.Operation is { Kind: RebuildParameters.Kind, Step: var step } && (step.Name == Leader || step.TaskOf(replica)?.Incarnation == data);
+    public static bool Discards(ClusterState state, NodeName replica, Incarnation? data) =>
+        state.Operation is { Kind: RebuildParameters.Kind, Step: var step }
+        && (step.Name == Leader || (data is not null && step.TaskOf(replica)?.Incarnation == data));
 
     protected override OperationPlan Plan(RebuildParameters parameters, PlanInput input)
     {
@@ -46,11 +47,14 @@ internal sealed class RebuildPlanner() : OperationPlanner<RebuildParameters>(Ope
         if (!state.IsStandbyCluster) return new Fail("the cluster is no standby cluster any more");
         if (state.Leader is { } leader && leader != step.Node) return new Fail($"{leader} was elected standby leader during the rebuild");
         if (MemberProgress.AwaitTasks(step, state) is { } tasks) return tasks;
-        if (step.Name == Replicas) return new Succeed($"every member has the data of the remote primary; the standby leader is {step.Node}");
+        if (step.Name == Replicas) return new Succeed($"no member has the old data any more; the standby leader is {step.Node}");
         return new Advance(step with
         {
             Name = Replicas,
-            Tasks = [.. state.Members.Values.Where(member => member.Name != step.Node).Select(static member => Reclone(member, TaskKind.RecloneFromLeader))],
+            // A member without data clones by itself.
+            Tasks = [.. from member in state.Members.Values
+                        where member.Name != step.Node && member.Report.Incarnation != Incarnation.None
+                        select Reclone(member, TaskKind.RecloneFromLeader)],
         });
     }
 

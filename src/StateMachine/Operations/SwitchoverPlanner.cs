@@ -26,15 +26,16 @@ public sealed record SwitchoverParameters(string? Candidate = null, string? Site
 /// <summary>Makes the candidate a synchronous standby if the mode requires that, and then requests an ordinary switchover.</summary>
 internal sealed class SwitchoverPlanner(string kind) : OperationPlanner<SwitchoverParameters>(OperationParameters.Default.SwitchoverParameters)
 {
-    private const string Prepare = "prepare-candidate", Switch = "switchover";
+    private const string CatchUp = "catch-up", Prepare = "make-synchronous", Switch = "switchover";
     private const long StepMs = 60_000;
 
     public override string Kind => kind;
 
     /// <summary>The member that must be synchronous for the running operation, or null. The usual choice returns when the operation ends.</summary>
     public static NodeName? CandidateOf(ClusterState state) =>
-        state.Operation is { Kind: SwitchoverParameters.Kind or SwitchoverParameters.SiteReturn or SwitchoverParameters.VipMove } running
-            ? running.Step.Node
+        state.Operation is { Kind: SwitchoverParameters.Kind or SwitchoverParameters.SiteReturn or SwitchoverParameters.VipMove }
+        && state.Operation.Step is { Name: not CatchUp } step
+            ? step.Node
             : null;
 
     /// <summary>The verdicts for a switchover, as if each replica that can become synchronous were synchronous.</summary>
@@ -51,20 +52,25 @@ internal sealed class SwitchoverPlanner(string kind) : OperationPlanner<Switchov
         return Takeover.Assess(state with { Sync = state.Sync with { Standbys = [.. able], Quorum = 1 } }, TakeoverPurpose.Switchover);
     }
 
+    public static string NoReplicaIn(ClusterState state, string site) => $"site {site} has no replica; the members are in: "
+        + string.Join(", ", state.Members.Values.Select(static member => SiteChoice.SiteOf(member) ?? "no site").Distinct().Order(StringComparer.Ordinal));
+
     protected override OperationPlan Plan(SwitchoverParameters parameters, PlanInput input)
     {
         ClusterState state = input.State;
         if (state.FeatureLevel < FeatureLevels.CrossSiteLevel)
             return new OperationPlan.Refused(OutcomeCode.FeatureLevel, $"this needs feature level {FeatureLevels.CrossSiteLevel}; upgrade all members first");
         NodeName? named = parameters.Candidate is { } name ? new NodeName(name) : null;
-        if (named is { } node && !state.Members.ContainsKey(node)) return Invalid($"'{node}' is not a member of the cluster");
+        if (named is { } node && !state.Members.ContainsKey(node)) return Invalid($"'{node}' is not a member with PostgreSQL");
         if (RollingRestartPlanner.WhyNotNow(state) is { } obstacle) return NotReady($"cannot start a switchover: {obstacle}");
         if (named == state.Leader) return NotReady($"{named} is the leader already");
         if (parameters.Leader is { } expected && expected != state.Leader!.Value.Value) return NotReady($"the leader is {state.Leader}, not {expected}");
+        if (named is not null && parameters.Site is not null) return Invalid("name either a candidate or a site");
         TakeoverAssessment choice = Assess(state).Only(named, parameters.Site);
+        if (choice.Verdicts.IsEmpty && parameters.Site is { } site) return NotReady(NoReplicaIn(state, site));
         if ((choice.Best() ?? choice.Best(ObstacleKind.Lag)) is not { } candidate) return NotReady(choice.Refusal);
-        string prepare = state.Sync.Leader is null ? $"Wait until {candidate} has caught up" : $"Make {candidate} a synchronous standby";
-        return new OperationPlan.Ready(new(Prepare, StepMs) { Node = candidate }, [prepare, $"Switch over from {state.Leader} to {candidate}"]);
+        string prepare = $"Wait until {candidate} has caught up{(state.Sync.Leader is null ? "" : ", and make it a synchronous standby")}";
+        return new OperationPlan.Ready(new(CatchUp, StepMs) { Node = candidate }, [prepare, $"Switch over from {state.Leader} to {candidate}"]);
     }
 
     protected override OperationMove Next(Operation operation, SwitchoverParameters parameters, PlanInput input)
@@ -81,9 +87,17 @@ internal sealed class SwitchoverPlanner(string kind) : OperationPlanner<Switchov
                 : new Fail($"the switchover failed: {RollingRestartPlanner.WhyNoSwitchover(operation, state)}");
         }
         if (RollingRestartPlanner.WhyNotNow(state) is { } obstacle) return new Fail(obstacle);
-        if (Assess(state).Only(candidate.Name).Verdicts[0].Obstacle(ObstacleKind.Reconnection) is { } unfit) return new Fail($"{candidate.Name}: {unfit.Reason}");
+        TakeoverVerdict verdict = Assess(state).Only(candidate.Name).Verdicts[0];
+        if (verdict.Obstacle(ObstacleKind.Reconnection) is { } unfit) return new Fail($"{candidate.Name}: {unfit.Reason}");
+        // Commits wait for a synchronous standby, so the candidate catches up before it becomes one. Only an operator waits for a long backlog.
+        if (step.Name == CatchUp)
+        {
+            return verdict.Obstacle() is { } behind
+                ? new Wait($"{candidate.Name} to catch up ({behind.Reason})", candidate.Name, kind == SwitchoverParameters.Kind ? candidate.Report.ReachedLsn : default)
+                : new Advance(step with { Name = Prepare });
+        }
         return Takeover.Judge(state, candidate, TakeoverPurpose.Switchover).Obstacle() is { } pending
-            ? new Wait($"{candidate.Name} to be ready ({pending.Reason})", candidate.Name, pending.Kind == ObstacleKind.Lag ? candidate.Report.ReachedLsn : default)
+            ? new Wait($"{candidate.Name} to be ready ({pending.Reason})")
             : new Advance(step with { Name = Switch }, new RequestHandover(HandoverKind.Switchover, lease.Holder, candidate.Name, null, null));
     }
 

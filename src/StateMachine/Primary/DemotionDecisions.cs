@@ -17,6 +17,9 @@ internal static class DemotionDecisions
 {
     private const long RemoteLookMs = 5_000;
 
+    /// <summary>A consumer that needs longer to confirm a position would also outlast the shutdown. pg_recvlogical confirms every 10 s.</summary>
+    private const long ConfirmMs = 15_000;
+
     /// <summary>
     /// The cluster's own primary is to follow another. It writes until it stops, and it stops only cleanly: then the log knows where all that was acknowledged
     /// ends, and from there on there is no way back but a promotion. Null when nothing of the kind is wished.
@@ -29,13 +32,17 @@ internal static class DemotionDecisions
                 "the cluster is paused; the demotion to a standby cluster starts after patroni-raft resume");
         if (view.Server is ServerStopped)
         {
-            if (data is { IsStandby: false, ShutDownCleanly: true } && !RetryRules.FailedHere(view, ActionKind.Stop))
+            // Without a mark, an earlier agent may have proposed the end already, and the primary must not start again.
+            bool skippedConsumers = view is { State.Feeds: not null, Memory: { DemotionMark: not null, Actions.Last: not { Kind: ActionKind.Stop } } };
+            if (data is { IsStandby: false, ShutDownCleanly: true } && !RetryRules.FailedHere(view, ActionKind.Stop) && !skippedConsumers)
             {
                 return Decision.Do(NodeRule.DemotionRecord,
                     $"PostgreSQL has stopped with its shutdown checkpoint at {data.ControlLsn}; the cluster follows the remote primary from now on",
                     new Propose(new FollowRemote(led.Lease.Epoch, view.Self, wanted.RequestIndex, data.Timeline, LeaseDecisions.ShutdownLsn(view))));
             }
-            string why = RetryRules.FailedHere(view, ActionKind.Stop) ? view.Memory.Actions.Last!.Reason : "the primary did not stop cleanly";
+            string why = RetryRules.FailedHere(view, ActionKind.Stop) ? view.Memory.Actions.Last!.Reason
+                : skippedConsumers ? "the primary stopped without waiting for its logical consumers"
+                : "the primary did not stop cleanly";
             return data.IsStandby || RetryRules.FailedHere(view, ActionKind.StartPrimary) ? null
                 : Decision.Do(NodeRule.DemotionRestart,
                     $"{why}; starting the primary again, because the demotion requires a clean shutdown with all WAL archived",
@@ -45,7 +52,7 @@ internal static class DemotionDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop))
             return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
         // Beside a promoted remote cluster, every further commit here is a split brain, and no consumer is worth that.
-        bool awaitsConsumers = FeedSlots.Readable(view).Any()
+        bool awaitsConsumers = FeedSlots.Readable(view.Observed).Any()
             && !(view.Observed.Remote.Check is { IsWritable: true } check && check.AskedMs >= view.Memory.DemotionMark?.SinceMs);
         if (awaitsConsumers && AwaitConsumers(view) is { } wait) return wait;
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
@@ -64,10 +71,21 @@ internal static class DemotionDecisions
     private static Decision? AwaitConsumers(NodeView view)
     {
         Lsn mark = view.Memory.DemotionMark?.Position ?? default;
-        if (FeedSlots.Readable(view).FirstOrDefault(slot => !slot.Active || !(slot.ConfirmedFlushLsn >= mark)) is not { } late) return null;
+        if (FeedSlots.Readable(view.Observed).FirstOrDefault(slot => !slot.Active || !(slot.ConfirmedFlushLsn >= mark)) is not { } late) return null;
         Decision wait = Decision.Wait(NodeRule.DemotionConsumer,
             $"the demotion is waiting for the consumer of logical slot {late.Name} to {(late.Active ? $"confirm the changes up to {mark}" : "connect")}; "
                 + "until then the primary still accepts writes. To give up its unread changes, remove the slot from the slots section");
         return view.NowMs - view.Observed.Remote.Check?.AskedMs < RemoteLookMs ? wait : wait with { Effects = [new LookAtRemote()] };
+    }
+
+    /// <summary>The next value of <see cref="NodeMemory.DemotionMark"/>. A mark that the consumers reached too late is replaced.</summary>
+    internal static (long SinceMs, Lsn Position)? ObserveMark((long SinceMs, Lsn Position)? known, NodeObservation world)
+    {
+        if (world.State.Following is not { HasBegun: false } || world.State.Leader != world.Self) return null;
+        if (world.Server is not PrimaryServer primary) return known;
+        return known is { } mark
+            && (world.NowMs - mark.SinceMs <= ConfirmMs || FeedSlots.Readable(world).Any(slot => !(slot.ConfirmedFlushLsn >= mark.Position)))
+            ? known
+            : (world.NowMs, primary.WriteLsn);
     }
 }

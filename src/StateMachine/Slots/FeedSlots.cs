@@ -15,8 +15,8 @@ namespace Patroni.Raft.StateMachine.Slots;
 public static class FeedSlots
 {
     /// <summary>The primary's permanent logical slots from which a consumer can still read.</summary>
-    internal static IEnumerable<ReplicationSlot> Readable(NodeView view) =>
-        view.Observed.Slots.All.Where(slot => !slot.IsPhysical && !IsSpent(slot) && view.State.Settings.LogicalSlotNames.Contains(slot.Name));
+    internal static IEnumerable<ReplicationSlot> Readable(NodeObservation world) =>
+        world.Slots.All.Where(slot => !slot.IsPhysical && !IsSpent(slot) && world.State.Settings.LogicalSlotNames.Contains(slot.Name));
 
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
     public static bool AreGuarded(NodeObservation world) => world.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(world);

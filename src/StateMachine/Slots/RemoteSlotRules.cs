@@ -26,7 +26,8 @@ internal static class RemoteSlotRules
         && (UsesRemembered(view.State.Settings) || view.State.Settings.PermanentSlots.Any(slot => IsUnused(view, slot)));
 
     private static bool IsUnused(NodeView view, PermanentSlot slot) =>
-        SlotPlan.IsOfCluster(slot, view.State.Settings) && view.Observed.Slots.All.Any(one => one is { IsPhysical: true, Active: false } && one.Name == slot.Name);
+        SlotPlan.IsOfCluster(slot, view.State.Settings)
+        && view.Observed.Slots.All.Any(one => one is { IsPhysical: true, Active: false } && one.Name == slot.Name);
 
     private static bool UsesRemembered(DynamicConfiguration settings) => settings.RememberedSlot is { } name && settings.Remote?.SlotName == name;
 

@@ -22,6 +22,18 @@ internal static class RebuildDecisions
             new RunAction(new RemoveDataAction(DataPermits.PermitFor(view, DataDefect.OperatorRequest, Reason)) { ReplacedBy = RemotePrimary.Name }));
     }
 
+    /// <summary>Data from before the rebuild may have a timeline of the same number as the remote primary's, so it is never mixed with new data.</summary>
+    internal static Decision? WhenUnfinished(NodeView view) => view.State.AwaitsRebuild(view.Self) || view.State.AwaitsRebuild(view.State.Leader!.Value)
+        ? Decision.Wait(NodeRule.StandbyDiverged, "a rebuild of this standby cluster was interrupted, and members still have the old data; run 'patroni-raft dr rebuild' again")
+        : null;
+
+    /// <summary>After an interrupted rebuild, no member may have data. No election could end that.</summary>
+    internal static Decision? WithoutLeader(NodeView view) =>
+        view is { State: { Following.Discarded: not null, Settings.Pause: false, Vacancy: { Stands.IsEmpty: true } vacancy }, Server: ServerStopped }
+        && view.Data is NoData or UnfinishedData { Work: UnfinishedWork.Clone } && vacancy.Declines.ContainsKey(view.Self)
+            ? Clone(view)
+            : null;
+
     internal static Decision Clone(NodeView view) =>
         view.Data is UnfinishedData ? BootstrapDecisions.RemoveUnfinished(view)
         : RetryRules.TooSoonHere(view, ActionKind.Clone)

@@ -52,7 +52,7 @@ internal static class StandbyClusterDecisions
         {
             Elected or Led when view.State.Leader == view.Self => StandbyLeaderDecisions.LeadStandbyCluster(view),
             Elected or Led => RemoteOutageDecisions.AlsoTryRemote(view, StandbyReplicaDecisions.FollowStandbyLeader(view)),
-            _ => null,
+            _ => RebuildDecisions.WithoutLeader(view),
         };
     }
 

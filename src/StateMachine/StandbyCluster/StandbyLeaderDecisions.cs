@@ -70,8 +70,8 @@ internal static class StandbyLeaderDecisions
         if (led is not null && view.State.Handover is { } due && due.IsDue(view.UnixNowMs) && SwitchoverDecisions.AwaitLastReport(view, due) is { } report)
             return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
-        if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { } remote && remote.Epoch == lease.Epoch && !RemoteTimelineDecisions.HasTwin(view)
-            && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
+        if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { } remote && remote.Epoch == lease.Epoch
+            && !RemoteTimelineDecisions.HasTwin(view) && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
             && remote.WhyParted(data.Timeline, data.ControlLsn) is { } why) return StandbyClusterDecisions.RewindToRemote(view, why);
         // A start that took too long was given up as one of a leader.
         if (RetryRules.FailedHere(view, ActionKind.StartStandby) || RetryRules.FailedHere(view, ActionKind.StartPrimary))
@@ -98,7 +98,8 @@ internal static class StandbyLeaderDecisions
                     new Propose(new ReportStandbyLeader(view.State.Lease!.Epoch, view.Self, standby.Timeline, standby.History)));
         }
         if (RecoveryDecisions.ResumeArchive(view, standby.Upstream) is { } resume) return resume;
-        if (RemoteTimelineDecisions.LeaveTwin(view, standby) is { } left) return SwitchoverDecisions.SwitchAway(view) ?? left;
+        if ((RemoteTimelineDecisions.LeaveTwin(view, standby) ?? RebuildDecisions.WhenUnfinished(view)) is { } left)
+            return SwitchoverDecisions.SwitchAway(view) ?? left;
         bool marked = view.Observed.Directory.FollowMark is { } followed && followed.IsFor(led.Promotion) && !WalOrigin.GrowsOld(view.State, followed);
         NodeName remote = StandbyClusterDecisions.RemoteOf(view);
         if (!RemotePrimary.Is(standby.Upstream) && RemoteTimelineDecisions.AwaitNewTimeline(view, WalOrigin.NewestTimeline(view.Data, standby)) is { } wait)

@@ -21,6 +21,11 @@ internal static class StandbyReplicaDecisions
         if (view.Data is UnusableData unusable) return Decision.Wait(NodeRule.DataUnusable, unusable.Reason);
         if (lease.Epoch.Generation != view.State.Generation) return ReplicaDecisions.FollowFormerGeneration(view, lease);
         if (view.State.Leadership is not Led led) return Decision.Wait(NodeRule.FollowWait, $"waiting for {lease.Holder} to become the standby leader");
+        if (RebuildPlanner.Discards(view.State, view.Self, (view.Data as PresentData)?.Incarnation))
+            return Decision.Wait(NodeRule.FollowWait, $"waiting to be re-cloned after {lease.Holder}, because the standby cluster is being rebuilt");
+        // The member's report is older than a removal that has just ended.
+        if ((view.Data is PresentData own && own.Incarnation == view.State.Members.GetValueOrDefault(view.Self)?.Report.Incarnation
+            || view.State.AwaitsRebuild(lease.Holder)) && RebuildDecisions.WhenUnfinished(view) is { } unfinished) return unfinished;
         switch (view.Data)
         {
             case UnfinishedData { Work: UnfinishedWork.Rewind, MustBeCloned: { } why }:
@@ -30,8 +35,6 @@ internal static class StandbyReplicaDecisions
             case UnfinishedData or NoData:
                 return ReplicaDecisions.CloneInto(view, led);
         }
-        if (RebuildPlanner.Discards(view.State, view.Self, ((PresentData)view.Data).Incarnation))
-            return Decision.Wait(NodeRule.FollowWait, $"waiting to be re-cloned after {lease.Holder}, because the standby cluster is being rebuilt");
         if (view.State.Settings.Pause && view.Server is ServerStopped && !ReplicaDecisions.StoppedByAgent(view))
             return Decision.Wait(NodeRule.PauseNoStart, "PostgreSQL is stopped and the cluster is paused");
         if (WalOrigin.IsOutsideLineage(view))

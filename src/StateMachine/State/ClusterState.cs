@@ -123,7 +123,8 @@ public sealed record ClusterState
     /// <summary>Whether the running operation replaces the data of the present standby leader.</summary>
     [JsonIgnore]
     public bool RebuildsLeader =>
-        IsStandbyCluster && Leader is { } leader && Operation is { Kind: Operation.Rebuild } running && running.Step.TaskOf(leader) is { Kind: TaskKind.Reclone };
+        IsStandbyCluster && Leader is { } leader && Operation is { Kind: Operation.Rebuild } running
+        && running.Step.TaskOf(leader) is { Kind: TaskKind.Reclone };
 
     /// <summary>The open election, or null.</summary>
     [JsonIgnore] public Vacancy? Vacancy => (Leadership as Vacant)?.Vacancy;
@@ -178,6 +179,10 @@ public sealed record ClusterState
     /// <summary>Whether a switchover, or an operation's restart or stop of the primary, is requested under that Raft log index.</summary>
     public bool InterruptsPrimary(long requestIndex) => Handover?.RequestIndex == requestIndex || (Operation?.Id == requestIndex && HoldsPrimary)
         || Operation?.Step.Tasks.Any(task => task is { Kind: TaskKind.RestartLeader, IsOpen: true } && task.Index == requestIndex) == true;
+
+    /// <summary>Whether a member last reported data that an unfinished rebuild has yet to replace.</summary>
+    public bool AwaitsRebuild(NodeName node) =>
+        Following?.Discarded is { } old && Members.TryGetValue(node, out Member? member) && old.Contains(new(node, member.Report.Incarnation));
 
     /// <summary>Whether a node is registered as a non-voter.</summary>
     public bool IsNonVoter(NodeName node) => Peers.TryGetValue(node, out Peer? peer) && peer.IsNonVoter;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using Patroni.Raft.StateMachine.Values;
 
@@ -26,6 +27,10 @@ public sealed record Following(long RequestIndex)
 
     /// <summary>Where the shutdown checkpoint of that primary begins, hence the end of everything it acknowledged; 0/0 when there was none.</summary>
     public Lsn<CheckpointStart> ShutdownLsn { get; init; }
+
+    /// <summary>The members' data from before an unfinished rebuild; null if there is no such rebuild, and below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public ImmutableArray<SyncMember>? Discarded { get; init; }
 
     /// <summary>Whether a primary of this cluster was demoted for it, so that another cluster can wait for its last WAL.</summary>
     [JsonIgnore] public bool HasEnd => ShutdownLsn.IsValid;

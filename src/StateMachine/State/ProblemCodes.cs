@@ -90,4 +90,6 @@ public static class ProblemCodes
     public static string RestoreHangs => NodeRule.RecoveryRestoreHangs.Id;
     /// <summary>A member of a standby cluster cannot follow the remote timeline.</summary>
     public static string RemoteDiverged => NodeRule.StandbyDiverged.Id;
+    /// <summary><c>force-new-cluster</c> has replaced the node's Raft group.</summary>
+    public static string Superseded => NodeRule.RaftSuperseded.Id;
 }

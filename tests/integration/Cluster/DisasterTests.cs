@@ -152,8 +152,11 @@ public sealed partial class DisasterTests
         witness.Start();
         await Wait.UntilAsync("the old primary to remember", () => old.HasProblemAsync("raft.superseded"));
         Assert.Empty(old.PostgresProcesses);
+        Assert.Contains("has left its Raft group", (await old.GetAsync("/explain")).Body, StringComparison.Ordinal);
         old.SignalAgent(15);
         Assert.Equal(0, await old.AgentExitAsync());
+        Printed again = await Product.RunAsync(cluster.Root, ["raft", "force-new-cluster", cluster.File, "--name", old.Name, "--force"]);
+        Assert.Contains("split brain", again.Error, StringComparison.Ordinal);
     });
 
     private static async Task WithSecondAsync(TestCluster first, JsonObject section, Action<TestCluster>? configure, Func<TestCluster, Task> scenario)

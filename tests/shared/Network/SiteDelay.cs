@@ -7,7 +7,7 @@ using System.Text.Json.Nodes;
 namespace Patroni.Raft.Tests.Shared;
 
 /// <summary>
-/// Delays the packets between two groups of nodes of one network. Not every kernel has netem, so the nodes address
+/// Delays the packets between groups of nodes of one network. Not every kernel has netem, so the nodes address
 /// these packets to a relay on their bridge. Clients still reach every node directly.
 /// </summary>
 internal sealed class SiteDelay : IDisposable
@@ -25,9 +25,8 @@ internal sealed class SiteDelay : IDisposable
     private volatile bool isEnding;
 
     /// <param name="network">The network of all nodes.</param>
-    /// <param name="one">The node numbers of one site.</param>
-    /// <param name="other">The node numbers of the other site.</param>
-    public SiteDelay(NodeNetwork network, int[] one, int[] other)
+    /// <param name="sites">The node numbers of each site.</param>
+    public SiteDelay(NodeNetwork network, params int[][] sites)
     {
         link = $"{network.Line}-relay";
         relay = Convert.FromHexString(network.Mac(RelayNumber).Replace(":", "", StringComparison.Ordinal));
@@ -38,7 +37,7 @@ internal sealed class SiteDelay : IDisposable
         socket.SetRawSocketOption(SolSocket, SoReceiveBuffer, BitConverter.GetBytes(16 << 20));
         socket.Bind(new LinkEndPoint((int)JsonNode.Parse(shown)![0]!["ifindex"]!));
         work = Task.WhenAll(OnOwnThread(Receive), OnOwnThread(Send));
-        foreach ((int from, int to) in one.SelectMany(a => other.SelectMany(b => new[] { (a, b), (b, a) })))
+        foreach ((int from, int to) in sites.SelectMany(site => site.SelectMany(a => sites.SelectMany(static all => all).Except(site).Select(b => (a, b)))))
         {
             Shell.Run("nsenter", network.Inside(from, "ip", "neighbor", "replace", network.Address(to),
                 "lladdr", network.Mac(RelayNumber), "dev", "eth0", "nud", "permanent"));

@@ -82,11 +82,16 @@ public sealed class CrossSiteTests
     }
 
     [Fact]
-    public void Candidate_of_a_switchover_is_synchronous_only_while_the_operation_runs()
+    public void Candidate_of_a_switchover_is_synchronous_only_after_it_has_caught_up_and_until_the_operation_ends()
     {
         TestCluster cluster = Cluster("""{"synchronous_mode":true,"synchronous_cross_site":"local_only"}""", "a2", "b1");
         cluster.Accept(cluster.Sync(0, "a2"));
         cluster.Accept(OperationRules.Start("switchover", """{"site":"b"}""", new(cluster.State, cluster.NowMs)).Command!);
+        cluster.Renew(100_000_000);
+        Assert.Null(OperationRules.Due(new(cluster.State, cluster.NowMs)));
+        Assert.Equal("a2", Chosen(cluster));
+        cluster.Accept(new TouchMember(new("b1"), cluster.State.Members[new("b1")].Report with { ReceiveLsn = new(100_000_000) }));
+        cluster.Accept(OperationRules.Due(new(cluster.State, cluster.NowMs))!);
         Assert.Equal("b1", Chosen(cluster));
         Assert.Null(OperationRules.Due(new(cluster.State, cluster.NowMs)));
         cluster.Accept(OperationRules.Cancel(cluster.State.Operation!, cluster.State));
@@ -154,7 +159,8 @@ public sealed class CrossSiteTests
     [InlineData("w1", "w1:w2,x w2:w1,x x:w1,w2", null, 0)]
     public void Raft_leadership_moves_only_to_a_voter_that_reaches_more(string leader, string probes, string? better, int cutLinks)
     {
-        var reach = probes.Split(' ').Select(static probe => probe.Split(':')).ToDictionary(static one => one[0], static one => one[1].Split(',').ToImmutableHashSet());
+        var reach = probes.Split(' ').Select(static probe => probe.Split(':'))
+            .ToDictionary(static one => one[0], static one => one[1].Split(',').ToImmutableHashSet());
         Assert.Equal(better, RaftPlacement.BetterLeader(leader, "e1", reach));
         Assert.Equal(cutLinks, RaftPlacement.CutLinks(reach).Length);
     }
@@ -187,6 +193,43 @@ public sealed class CrossSiteTests
             Observed = view.Observed with { Remote = new() { Check = new(view.NowMs, isRemoteWritable, "") } },
         };
         Assert.Equal(rule, NodeDecisions.Decide(view).Rule.Id);
+    }
+
+    [Fact]
+    public void Stop_that_did_not_wait_for_the_consumers_is_no_demotion()
+    {
+        TestCluster cluster = Cluster(
+            """{"postgresql":{"parameters":{"wal_level":"logical"}},"slots":{"feed":{"type":"logical","database":"shop","plugin":"pgoutput"}}}""");
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"remote"}}""", 0));
+        NodeView view = Primary(cluster).WithState(cluster.State with { Feeds = ["feed"] }).WithServer(new ServerStopped());
+        view = view.WithData((PresentData)view.Data with { ShutDownCleanly = true, IsStandby = false });
+        Assert.Equal("demotion.record", NodeDecisions.Decide(view).Rule.Id);
+        Assert.Equal("demotion.restart", NodeDecisions.Decide(view with { Memory = view.Memory with { DemotionMark = (0, new(1000)) } }).Rule.Id);
+    }
+
+    [Theory]
+    [InlineData("b1", "standby.diverged")]
+    [InlineData("", "follow.clone")]
+    public void Interrupted_rebuild_marks_the_old_data_and_leaves_a_way_out(string replica, string rule)
+    {
+        TestCluster cluster = Cluster("""{"standby_cluster":{"host":"remote"}}""", replica.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+        cluster.Accept(new FollowRemote(cluster.Lease.Epoch, A, cluster.State.Following!.RequestIndex, new(1), new(1000)));
+        cluster.Renew(1000);
+        cluster.Accept(new ReportStandbyLeader(cluster.Lease.Epoch, A, new(1), []));
+        SiteFacts site = new("a", cluster.State.SystemIdentifier, new(1), new(1000)) { Remote = ("remote", new(2000), true) };
+        cluster.Accept(OperationRules.Start("rebuild-cluster", "{}", new(cluster.State, cluster.NowMs) { Site = site }).Command!);
+        cluster.Accept(new ReportTask(new(A, cluster.State.Members[A].Report), cluster.State.Operation!.Step.Tasks[0].Index, TaskState.Begun, "", default));
+        cluster.Accept(OperationRules.Cancel(cluster.State.Operation!, cluster.State));
+        if (replica.Length > 0)
+        {
+            Assert.IsType<OperationPlan.Refused>(OperationRules.Start("promote-cluster", """{"force":true}""", new(cluster.State, cluster.NowMs)).Plan);
+            Assert.Equal(rule, NodeDecisions.Decide(cluster.View(new(replica))).Rule.Id);
+            return;
+        }
+
+        cluster.Expire();
+        cluster.Accept(cluster.Decline("a"));
+        Assert.Equal(rule, NodeDecisions.Decide(cluster.View(A, new ServerStopped(), new NoData())).Rule.Id);
     }
 
     private static TestCluster Cluster(string configuration, params string[] standbys)

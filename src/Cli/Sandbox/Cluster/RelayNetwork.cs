@@ -154,7 +154,8 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
             {
                 // The origin of a closed connection is unknown. Its remaining data must not cross the partition.
                 bool ComesFrom(string[] nodes) => directory.Account.Act(
-                    () => LocalSockets.IsOpenedBy(link.ClientPort, link.Route.Port, [.. nodes.SelectMany(node => directory.ProcessesOf(node).List())])) != false;
+                    () => LocalSockets.IsOpenedBy(link.ClientPort, link.Route.Port,
+                        [.. nodes.SelectMany(node => directory.ProcessesOf(node).List())])) != false;
                 link.IsCut = now.Near.Contains(link.Route.Node)
                     ? now.Far is null || ComesFrom(now.Far)
                     : now.Far?.Contains(link.Route.Node) != false && ComesFrom(now.Near);
