@@ -12,7 +12,8 @@ const string Usage = """
                                   default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults, probes, load, rolling, upgrade, non-voters, profile and rejoin run only when named, and print their own tables
+                                  faults, probes, load, rolling, upgrade, non-voters, profile, rejoin and site-faults
+                                  run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
       --scales N,N                scale factors of pgbench, with --only upgrade (default 34,340: about 500 MB and 5 GB; 0 for none)
@@ -31,6 +32,9 @@ const string Usage = """
       --switchovers N             runs of each of the first three rows per cluster (default 3)
       --backlog N                 WAL segments of the backlog (default 20)
       --checkpoint-seconds N      length of the long checkpoint (default 135)
+
+    With --only site-faults (--runs is 3 by default):
+      --rows NAME[,NAME...]       only these rows: primary-site, primary-and-leader-site, leader-site, link
 
     With --only rejoin:
       --crashes N                 runs on one cluster, before a new cluster is made (default 8)
@@ -85,9 +89,10 @@ if (Number("parallel", 1) < 1 || (faults is not null && !only.Contains("faults")
 
 var profileRows = ProfileRow.All(Number("backlog", 20), Math.Max(1, Number("checkpoint-seconds", 135)));
 var rowNames = values.GetValueOrDefault("rows")?.Split(',');
-if (rowNames?.Except(profileRows.Select(row => row.Name)).FirstOrDefault() is { } unknownRow)
+string[] knownRows = only.Contains("site-faults") ? SiteTable.Rows : [.. profileRows.Select(row => row.Name)];
+if (rowNames?.Except(knownRows).FirstOrDefault() is { } unknownRow)
 {
-    Console.Error.WriteLine($"There is no row {unknownRow}. Choose from: {string.Join(", ", profileRows.Select(row => row.Name))}.");
+    Console.Error.WriteLine($"There is no row {unknownRow}. Choose from: {string.Join(", ", knownRows)}.");
     return 2;
 }
 
@@ -100,7 +105,8 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "sites"]).SelectMany(Figures.Parse)] : null,
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "site-faults"])
+        .SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
 
@@ -152,9 +158,10 @@ try
         exitCode = await new LoadTable(workplace, systems, counts).PrintAsync(stop.Token) ? 0 : 1;
     }
 
-    if (only.Contains("sites"))
+    if (only.Contains("site-faults"))
     {
-        exitCode = await new SiteTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])], Number("runs", 3)).PrintAsync(stop.Token) ? 0 : 1;
+        var table = new SiteTable(workplace, [.. options.Systems.Except([SystemUnderTest.PatroniRaftHttp])], Number("runs", 3));
+        exitCode = await table.PrintAsync(rowNames ?? knownRows, stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("rejoin"))

@@ -8,21 +8,27 @@ internal sealed class SiteTable(Workplace workplace, IReadOnlyList<SystemUnderTe
 {
     private static readonly TimeSpan RoundTrip = TimeSpan.FromMilliseconds(80), Limit = TimeSpan.FromSeconds(90), Setup = TimeSpan.FromMinutes(4);
     private static readonly Timing Timing = Timing.PatroniLowest;
-    private static readonly string[] Faults = ["The primary's site stops answering", "Another site stops answering", "The link to the consensus leader's site is cut"];
+    private const string PrimarySite = "primary-site", SharedSite = "primary-and-leader-site", LeaderSite = "leader-site", Link = "link";
+
+    /// <summary>
+    /// The site that is lost, or the link between the sites of the primary and of the consensus leader. In the second row, the primary is
+    /// first moved to the consensus leader's site.
+    /// </summary>
+    public static readonly string[] Rows = [PrimarySite, SharedSite, LeaderSite, Link];
 
     /// <summary>Returns whether this product always resumed its writes, and lost none.</summary>
-    public async Task<bool> PrintAsync(CancellationToken cancellation)
+    public async Task<bool> PrintAsync(string[] faults, CancellationToken cancellation)
     {
         List<string> rows = [];
         bool holds = true;
-        foreach (var (nodes, fault, system) in from nodes in (int[])[3, 5] from fault in Faults from system in systems select (nodes, fault, system))
+        foreach (var (nodes, fault, system) in from nodes in (int[])[3, 5] from fault in faults from system in systems select (nodes, fault, system))
         {
             List<(TimeSpan Outage, int Lost)> runs = [];
             for (int run = 0; run < repetitions; run++)
             {
                 try
                 {
-                    runs.Add(await MeasureAsync(system, nodes, Array.IndexOf(Faults, fault)).WaitAsync(cancellation));
+                    runs.Add(await MeasureAsync(system, nodes, fault).WaitAsync(cancellation));
                 }
                 catch (Exception e) when (e is InvalidOperationException or TimeoutException or NpgsqlException)
                 {
@@ -45,29 +51,32 @@ internal sealed class SiteTable(Workplace workplace, IReadOnlyList<SystemUnderTe
     /// <summary>The first three hosts are in different sites, because they also run etcd.</summary>
     private static int SiteOf(NodeAddress node) => (node.Name[^1] - '1') % 3;
 
-    private async Task<(TimeSpan Outage, int Lost)> MeasureAsync(SystemUnderTest system, int nodes, int fault)
+    private async Task<(TimeSpan Outage, int Lost)> MeasureAsync(SystemUnderTest system, int nodes, string fault)
     {
         bool isPatroni = system == SystemUnderTest.Patroni;
-        var plan = new ClusterPlan(Timing) { Nodes = nodes, SynchronousMode = "quorum", IsApart = true, Adjust = (node, file) => Adjust(node, file, isPatroni, nodes) };
+        var plan = new ClusterPlan(Timing)
+        { Nodes = nodes, SynchronousMode = "quorum", IsApart = true, Adjust = (node, file) => Adjust(node, file, isPatroni, nodes) };
         await using ManagedCluster cluster = isPatroni ? new PatroniEtcdCluster(workplace, plan) : new PatroniRaftCluster(workplace, plan, "tcp");
         using var delay = new SiteDelay(cluster.Network, [.. cluster.Nodes.GroupBy(SiteOf).Select(site => site.Select(cluster.NumberOf).ToArray())]);
         NodeAddress[] In(int site) => [.. cluster.Nodes.Where(node => SiteOf(node) == site)];
         cluster.Start();
         NodeAddress primary = await cluster.WaitHealthyAsync(Setup);
         delay.RoundTrip = RoundTrip;
-        int far = SiteOf(await ConsensusLeaderAsync(cluster, isPatroni));
-        // The primary has a neighbor where the layout allows one, and is not in the consensus leader's site.
-        NodeAddress wanted = cluster.Nodes.First(node => SiteOf(node) != far);
+        int far = 0;
         async Task SettleAsync()
         {
             primary = await cluster.WaitHealthyAsync(Setup);
             long expected = isPatroni ? nodes - 1 : nodes - In(SiteOf(primary)).Length;
             await Wait.UntilAsync("the quorum standbys",
                 async () => await primary.SqlAsync("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'") is long count && count == expected);
+            await Wait.UntilAsync("the consensus leader's place",
+                async () => (far = SiteOf(await ConsensusLeaderAsync(cluster, isPatroni))) != SiteOf(primary) || isPatroni);
             await Task.Delay(TimeSpan.FromSeconds(2 * Timing.LoopWaitSeconds));
         }
 
         await SettleAsync();
+        // The primary has a neighbor where the layout allows one.
+        NodeAddress wanted = cluster.Nodes.First(node => SiteOf(node) == far == (fault == SharedSite));
         if (SiteOf(primary) != SiteOf(wanted))
         {
             await ManagedCluster.SwitchoverAsync(primary, wanted);
@@ -76,11 +85,11 @@ internal sealed class SiteTable(Workplace workplace, IReadOnlyList<SystemUnderTe
 
         await using Outages outages = await Outages.StartAtEveryNodeAsync(cluster);
         await outages.MoreAsync(20);
-        foreach (NodeAddress node in In(fault == 0 ? SiteOf(primary) : far))
+        foreach (NodeAddress node in In(fault is PrimarySite or SharedSite ? SiteOf(primary) : far))
         {
             int number = cluster.NumberOf(node);
-            if (fault < 2) cluster.Network.Unplug(number);
-            foreach (int other in fault < 2 ? [] : In(SiteOf(primary)).Select(cluster.NumberOf))
+            if (fault != Link) cluster.Network.Unplug(number);
+            foreach (int other in fault != Link ? [] : In(SiteOf(primary)).Select(cluster.NumberOf))
             {
                 cluster.Network.Cut(number, other);
                 cluster.Network.Cut(other, number);
@@ -88,7 +97,7 @@ internal sealed class SiteTable(Workplace workplace, IReadOnlyList<SystemUnderTe
         }
 
         // A primary can lose its lease long after the fault.
-        await Task.Delay(TimeSpan.FromSeconds(fault == 0 ? 1 : Timing.TtlSeconds));
+        await Task.Delay(TimeSpan.FromSeconds(fault is PrimarySite or SharedSite ? 1 : Timing.TtlSeconds));
         await outages.WaitSteadyAsync(TimeSpan.FromSeconds(3), Limit);
         (TimeSpan outage, _, int lost) = await outages.FinishAsync();
         return (outage, lost);

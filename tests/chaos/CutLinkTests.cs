@@ -18,7 +18,8 @@ public sealed class CutLinkTests
         (string epoch, DateTime started) = (await primary.EpochAsync(), await primary.StartedAsync());
         foreach (ChaosNode node in east) Cut(cluster, node, west);
 
-        await Wait.UntilAsync("the witness to lead the Raft group", async () => await cluster.FindRaftLeaderAsync() is { IsWitness: true });
+        await Wait.UntilAsync("the witness to lead the Raft group, or the primary to be fenced",
+            async () => await cluster.FindRaftLeaderAsync() is { IsWitness: true } || await primary.TrySqlAsync("SELECT pg_is_in_recovery()") is true);
         await primary.SqlAsync("CREATE TABLE later AS SELECT 7 AS i");
         string status = (await cluster.CommandAsync("raft", "status")).Output;
         Assert.Equal(4, status.Split('\n').Where(static line => line.StartsWith("Cut link:", StringComparison.Ordinal))

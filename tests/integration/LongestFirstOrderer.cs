@@ -12,7 +12,7 @@ public sealed class LongestFirstOrderer : ITestCollectionOrderer
     private static readonly string[] Long =
     [
         "MajorUpgradePrimaryFaultTests", "GroupTests", "VersionsTests", "MajorUpgradeTests", "BrokenServerTests", "SlowRestoreTests",
-        "MajorUpgradeStandbyFaultTests", "BackupTests", "RestoreTargetTests", "RevertedDataTests", "StuckFailoverTests",
+        "MajorUpgradeStandbyFaultTests", "BackupTests", "RestoreTargetTests", "RevertedDataTests", "StuckFailoverTests", "DisasterTests",
         "shared cluster", "cluster of the API",
     ];
 

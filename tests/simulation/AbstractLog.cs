@@ -100,7 +100,7 @@ internal sealed class AbstractLog(World world)
             if (!CanCommit) return;
             var reach = world.Nodes.Where(static node => node.IsConnected).ToDictionary(static node => node.Name.Value, node =>
                 world.Nodes.Where(other => other != node && world.CanReach(node, other)).Select(static other => other.Name.Value).ToImmutableHashSet());
-            if (RaftPlacement.BetterLeader(Leader!.Name.Value, State.Leader?.Value, reach) is { } better) Transfer(world.NodeOf(new(better))!);
+            if (RaftPlacement.BetterLeader(Leader!.Name.Value, State.Leader?.Value, reach, []) is { } better) Transfer(world.NodeOf(new(better))!);
         });
     }
 

@@ -71,7 +71,8 @@ internal static class StandbyLeaderDecisions
             return report;
         // It was stopped for this; pg_rewind compares with what is there by now.
         if (view.State.Settings.IsStandbyCluster && view.Observed.Remote.Sight is { } remote && remote.Epoch == lease.Epoch
-            && !RemoteTimelineDecisions.HasTwin(view) && remote.SystemIdentifier == view.State.SystemIdentifier && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
+            && !RemoteTimelineDecisions.HasTwin(view) && remote.SystemIdentifier == view.State.SystemIdentifier
+            && view.Data is PresentData data && !ReplicaDecisions.FoundNothingToRewind(view)
             && remote.WhyParted(data.Timeline, data.ControlLsn) is { } why) return StandbyClusterDecisions.RewindToRemote(view, why);
         // A start that took too long was given up as one of a leader.
         if (RetryRules.FailedHere(view, ActionKind.StartStandby) || RetryRules.FailedHere(view, ActionKind.StartPrimary))

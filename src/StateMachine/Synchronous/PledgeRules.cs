@@ -1,7 +1,9 @@
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -16,6 +18,9 @@ public static class PledgeRules
 {
     /// <summary>Pause between two attempts to reach the primary: as long as it answers, and when it does not.</summary>
     internal const long QuietMs = 500, AlarmedMs = 100;
+
+    /// <summary>The pause for a primary in another site. A failover there takes about 25 round trips, so its detection starts earlier.</summary>
+    private const long RemoteMs = 150;
 
     /// <summary>How long both processes must be gone: who is started again at once keeps its leadership.</summary>
     private const long GoneMs = 300;
@@ -52,7 +57,10 @@ public static class PledgeRules
     /// <param name="view">The view of the node that watches it.</param>
     /// <param name="contact">What came of the last attempts, and when the next was ordered last.</param>
     internal static long DueMs(NodeView view, PrimaryContact contact) =>
-        contact.AskedMs + (IsAlarmed(view, contact) || IsRenewalLate(view) ? AlarmedMs : QuietMs);
+        contact.AskedMs + (IsAlarmed(view, contact) || IsRenewalLate(view) ? AlarmedMs : IsRemote(view) ? RemoteMs : QuietMs);
+
+    private static bool IsRemote(NodeView view) => view.State is { Settings.Sites.CrossSite: not CrossSiteMode.Any, Leader: { } primary }
+        && SiteChoice.SiteOf(view.State, primary) != SiteChoice.SiteOf(view.State, view.Self);
 
     /// <summary>
     /// When this primary next has to check whether it is cut off, CLOCK_BOOTTIME milliseconds; null where no standby can replace it before its lease ends.
