@@ -108,6 +108,10 @@ public sealed class FeedTests
                 await third.SqlAsync("INSERT INTO written SELECT generate_series(1000001, 1000100)");
                 await Wait.UntilAsync("the changes after the kill", () => reader.Rows.LastOrDefault() == 1_000_100);
                 Assert.Equal(await WrittenAsync(third), reader.Rows);
+                // The cluster cannot tell this crash from a partition, in which the consumer would have read on.
+                await Wait.UntilAsync("an event that names the slot", async () => (await cluster.CommandAsync("events")).Output.Split('\n')
+                    .Any(line => line.Contains("slot feed", StringComparison.Ordinal) && line.Contains(third.Name, StringComparison.Ordinal)
+                        && line.Contains("may have been behind its consumer", StringComparison.Ordinal)));
                 // Tells the primary's slot that it needs less, behind the last change that its consumer confirms, and nobody writes another.
                 await third.SqlAsync("CHECKPOINT");
                 second.Start();
