@@ -34,7 +34,9 @@ internal static class OperationHandlers
         Requester? by = context.By ?? context.State.Operation?.By;
         bool isRebuilt = c.Status == OperationStatus.Succeeded && context.State.Operation?.Kind == Operation.Rebuild;
         if (Close(context, c.Status, c.Reason) is { } refusal) return refusal;
-        if (isRebuilt && context.State.Following is { } following) context.State = context.State with { Following = following with { Discarded = null } };
+        // No member has WAL of the earlier promotions any more, so their timeline numbers must not cast doubt on later ones.
+        if (isRebuilt && context.State.Following is { } following)
+            context.State = context.State with { Following = following with { Discarded = null }, Lineage = [.. context.State.Lineage.TakeLast(1)] };
         return ApplyInner(context, c.With, by);
     }
 

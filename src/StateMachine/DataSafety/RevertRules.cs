@@ -24,6 +24,8 @@ public static class RevertRules
         // standby's report can be newer than the last look at the primary.
         if (state.Leadership is Elected || state.LatestPromotion is not { } latest || latest.Node != world.Self
             || !(data.IsStandby || world.Server is ServerStopped)) return null;
+        // The same holds during a start: the server may be sending new WAL while the last look still shows it stopped.
+        if (world.IsBusy && !data.IsStandby && state.Leader == world.Self) return null;
         foreach ((_, Member member) in state.Members)
         {
             if (member.HighWater?.Position is { } received && received.Timeline == latest.Timeline && end.IsBefore(received)) return received;

@@ -15,7 +15,8 @@ public sealed class PrometheusTests(ApiCluster api)
     public async Task The_alerts_ring_when_they_should()
     {
         await Shell.MustAsync("promtool", "check", "rules", Path.Combine(Kit, "patroni-raft.rules.yml"));
-        await Shell.MustAsync("promtool", "test", "rules", Path.Combine(Kit, "patroni-raft.rules.test.yml"));
+        Printed tested = await Shell.RunAsync("promtool", ["test", "rules", Path.Combine(Kit, "patroni-raft.rules.test.yml")], seconds: 300);
+        Assert.True(tested.ExitCode == 0, tested.Output + tested.Error);
     }
 
     [Fact]

@@ -48,8 +48,11 @@ public sealed partial class DisasterTests
 
         await first.FollowsAsync();
         await first.ReceivesAsync(second);
+        string[] lives = [.. first.DataNodes.Select(static node => node.Life)];
         await SucceedsAsync(first, "promote-cluster", "--force", "--token", TokenIn(await DemoteAsync(second, first)));
         await second.ReceivesAsync(first);
+        await first.WholeAsync();
+        Assert.Equal(lives, first.DataNodes.Select(static node => node.Life));
         foreach (TestNode node in first.DataNodes.Append(live))
         {
             Assert.Equal(1000L, await node.SqlAsync("SELECT count(*) FROM since"));

@@ -113,6 +113,18 @@ public sealed class RevertTests
         Assert.Equal((VacancyReason.DataReverted, false), (release.Reason, release.ShutdownLsn.IsValid));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Starting_primary_is_not_compared_with_the_wal_that_it_already_sends(bool hasEnded)
+    {
+        TestCluster cluster = Led();
+        Report(cluster, "c", 6000);
+        ActionObservation start = new() { Running = hasEnded ? null : ActionKind.StartPrimary, IsOutdated = hasEnded };
+        Assert.Null(RevertRules.Missing(View(cluster, A, 5000).Observed with { Action = start }));
+        Assert.Equal(At(5000), RevertRules.Missing(View(cluster, A, 4992).Observed with { Action = start }));
+    }
+
     [Fact]
     public void Stopped_primary_is_compared_with_what_its_standbys_received()
     {
