@@ -102,8 +102,9 @@ public sealed class ReferencePageTests
             select $"`{Text(rule, "alert")}` | {Text(rule, "labels.severity")} | {SettingReader.Text(rule["for"])} | "
                 + $"{Text(rule, "annotations.summary")} | {Text(rule, "annotations.description")}"));
 
-        // Templates become placeholders: {{ $labels.scope }} is SCOPE, and {{ $value }} is VALUE.
-        static string Text(SettingMap rule, string path) => Cell(Regex.Replace(Assert.IsType<SettingScalar>(rule.Find(path)).Text,
+        // Templates become placeholders: {{ $labels.scope }} is SCOPE, {{ $value }} is VALUE, and a value in bytes is SIZE.
+        static string Text(SettingMap rule, string path) => Cell(Regex.Replace(
+            Assert.IsType<SettingScalar>(rule.Find(path)).Text.Replace("{{ $value | humanize1024 }}B", "SIZE", StringComparison.Ordinal),
             @"\{\{[^$}]*\$(?:labels\.)?(\w+)[^}]*\}\}", static template => template.Groups[1].Value.ToUpperInvariant()));
     }
 
