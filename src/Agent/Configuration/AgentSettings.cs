@@ -54,7 +54,7 @@ public static class AgentSettings
             AsStandbyLeader = EffectivePostgres.OfStandbyLeader(effective.Document),
             CustomConf = local.CustomConf,
             UseSlots = effective.UseSlots,
-            GuardsFeeds = dynamic.CopiesLogicalSlots,
+            GuardsFeeds = dynamic.ManagesStandbySlots,
             // Only a primary gives copies, and only who may lead needs them.
             CopiesLogicalSlots = dynamic.CopiesLogicalSlots && !node.Tags.NoFailover && node.Raft.IsVoter && node.Tags.FollowsPrimary,
             UsePgRewind = effective.UsePgRewind,

@@ -36,7 +36,20 @@ public sealed record ConfigurationRequest
 /// <param name="Problems">All problems, in the order of the file.</param>
 /// <param name="Notices">What is accepted and deserves a word.</param>
 public sealed record ConfigurationResult(
-    NodeConfiguration? Configuration, IReadOnlyList<ConfigurationProblem> Problems, IReadOnlyList<string> Notices);
+    NodeConfiguration? Configuration, IReadOnlyList<ConfigurationProblem> Problems, IReadOnlyList<string> Notices)
+{
+    /// <summary>The mistakes that Patroni tolerates. Their texts are among the notices too.</summary>
+    public IReadOnlyList<ConfigurationProblem> Warnings { get; init; } = [];
+
+    /// <summary>Adds warnings, also to the notices that the agent logs and that <c>doctor</c> shows.</summary>
+    public ConfigurationResult Warn(IEnumerable<ConfigurationProblem> warnings)
+    {
+        IReadOnlyList<ConfigurationProblem> added = ConfigurationProblem.Bounded(warnings);
+        ImmutableArray<string> notices = [.. Notices, .. added.Select(static warning => warning.ToString())];
+        return new(Configuration is null ? null : Configuration with { Notices = [.. Configuration.Notices, .. notices[Notices.Count..]] }, Problems, notices)
+        { Warnings = [.. Warnings, .. added] };
+    }
+}
 
 /// <summary>
 /// Reads, merges and checks a node's configuration. Touches nothing on disk but the files it reads; reports all problems at once.
@@ -48,9 +61,15 @@ public static class ConfigurationLoader
     /// <summary>Loads a configuration.</summary>
     public static ConfigurationResult Load(ConfigurationRequest request)
     {
+        List<ConfigurationProblem> warnings = [];
+        return Load(request, warnings).Warn(warnings.OrderBy(static warning => warning.Line));
+    }
+
+    private static ConfigurationResult Load(ConfigurationRequest request, List<ConfigurationProblem> warnings)
+    {
         var problems = new List<ConfigurationProblem>();
         var notices = new List<string>();
-        var document = Merge(request, problems, notices, out var source);
+        var document = Merge(request, problems, warnings, notices, out var source);
         if (document is null || problems.Count > 0)
         {
             return new(null, ConfigurationProblem.Bounded(problems), notices);
@@ -67,6 +86,7 @@ public static class ConfigurationLoader
         var local = ForeignSections.TakeOut(document, problems);
         local = new SecretFileKeys(request.Path, request.Environment, request.BaseDirectory, problems)
             .Resolve(local, path => !isWitness || path.Split('.')[0] is not ("postgresql" or "pooler"));
+        local = IgnoredSettings.OfNode(schema, PatroniDefaults.Add(local, warnings), warnings);
         new SettingValidator(schema, SettingPlaces.Local, problems).Validate(local);
         if (problems.Any(static p => LocalConfigurationSchema.ForeignStores.Contains(p.Path)))
         {
@@ -95,7 +115,8 @@ public static class ConfigurationLoader
         }
     }
 
-    private static SettingMap? Merge(ConfigurationRequest request, List<ConfigurationProblem> problems, List<string> notices, out string source)
+    private static SettingMap? Merge(
+        ConfigurationRequest request, List<ConfigurationProblem> problems, List<ConfigurationProblem> warnings, List<string> notices, out string source)
     {
         foreach (var (name, value) in request.Environment)
         {
@@ -127,6 +148,7 @@ public static class ConfigurationLoader
             return null;
         }
 
+        foreach (var twice in IgnoredSettings.Repeated(document)) (twice.Kind == ConfigurationProblemKind.Ignored ? warnings : problems).Add(twice);
         var overrides = ConfigurationOverrides.Parse(request.Overrides, problems);
         document = ConfigurationOverrides.Apply(document, overrides.Where(o => o.Path[0] == ClusterFile.NodesKey));
         var environment = fromVariable ? SettingMap.Empty : EnvironmentVariables.Read(request.Environment, problems, notices);

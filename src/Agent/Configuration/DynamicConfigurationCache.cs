@@ -18,7 +18,7 @@ public static class DynamicConfigurationCache
     /// The cached configuration; <c>null</c> without a problem when there is no file, and with one when it is unreadable, invalid, or asks for what is not
     /// built (<see cref="UnsupportedSettings"/>): a cluster that replicated synchronously must not be taken over as one that does not.
     /// </summary>
-    public static (string? Json, ConfigurationProblem? Problem) Read(string dataDirectory)
+    public static (string? Json, ConfigurationProblem? Problem) Read(string dataDirectory, List<ConfigurationProblem>? warnings = null)
     {
         var path = Path.Combine(dataDirectory, FileName);
         try
@@ -29,6 +29,11 @@ public static class DynamicConfigurationCache
             }
 
             var json = File.ReadAllText(path);
+            List<ConfigurationProblem> ignored = [];
+            // Patroni stores whatever it is given.
+            if (SettingJson.ParseObject(json, []) is { } stored && IgnoredSettings.OfDynamic(stored, ignored) is var used && ignored.Count > 0)
+                json = SettingJson.Write(used);
+            warnings?.AddRange(ignored.Select(warning => warning with { Source = path }));
             var (read, problems) = DynamicConfiguration.Parse(json);
             var problem = read is null ? problems[0] : UnsupportedSettings.OfDynamic(read.Document).FirstOrDefault();
             return problem is null ? (json, null) : (null, problem with { Source = path });

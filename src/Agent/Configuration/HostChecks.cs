@@ -64,7 +64,7 @@ public static class HostChecks
         if (!node.Vip.Addresses.IsEmpty && !HostNetwork.HasRights)
         {
             Add(node, problems, "vip.addresses",
-                "cannot be assigned: the agent needs CAP_NET_ADMIN and CAP_NET_RAW; packaging/vip.conf grants both to the systemd unit (see docs/connecting.md)");
+                "cannot be assigned: the agent needs CAP_NET_ADMIN and CAP_NET_RAW; the drop-in vip.conf grants both to the systemd unit (see docs/connecting.md)");
         }
 
         // Without their logs the first members would form a new group below the mount point.

@@ -48,7 +48,6 @@ internal static partial class LocalConfigurationRules
         SecondPasswords(d, witness, problems);
         Addresses(d, witness, problems);
         Tls(d, problems);
-        BootstrapMethod(d, problems);
         Dynamic(d, problems, notices);
         Unsupported(d, problems);
         Events(d.Section("on_event"), problems);
@@ -302,26 +301,6 @@ internal static partial class LocalConfigurationRules
             if (map["keyfile"] is { } key && map["certfile"] is null)
             {
                 Conflict(problems, section + ".keyfile", key, $"needs {section}.certfile");
-            }
-        }
-    }
-
-    private static void BootstrapMethod(SettingMap d, ICollection<ConfigurationProblem> problems)
-    {
-        var bootstrap = d.Section("bootstrap");
-        if (SettingReader.Text(bootstrap["method"]) is { } method && method != "initdb" && bootstrap[method] is not SettingMap)
-        {
-            Conflict(problems, "bootstrap.method", bootstrap["method"], $"names '{method}', but there is no section bootstrap.{method} with a command",
-                ConfigurationProblemKind.Missing);
-        }
-
-        var postgres = d.Section("postgresql");
-        foreach (var name in SettingReader.Texts(postgres["create_replica_methods"] ?? postgres["create_replica_method"]) ?? [])
-        {
-            if (name != "basebackup" && postgres[name] is null && d.Find("bootstrap.dcs.postgresql." + name) is null)
-            {
-                Conflict(problems, "postgresql.create_replica_methods", postgres["create_replica_methods"],
-                    $"names '{name}', but there is no section postgresql.{name} with a command", ConfigurationProblemKind.Missing);
             }
         }
     }

@@ -10,6 +10,7 @@ internal static class OlderSpellings
 {
     public static SettingMap Move(SettingMap document)
     {
+        document = WithCredentials(WithCredentials(document, "restapi"), "ctl");
         if (document["postgresql"] is not SettingMap postgres)
         {
             return document;
@@ -21,6 +22,15 @@ internal static class OlderSpellings
         }
 
         return document.With("postgresql", WithAuthentication(postgres));
+    }
+
+    /// <summary>Reads <c>auth: 'user:password'</c>.</summary>
+    internal static SettingMap WithCredentials(SettingMap document, string name)
+    {
+        SettingMap section = document.Section(name);
+        if (section["auth"] is not SettingScalar pair || pair.Text.Split(':', 2) is not [var user, var password]) return document;
+        SettingMap credentials = SettingMap.Empty.With("username", pair with { Text = user }).With("password", pair with { Text = password });
+        return document.With(name, section.Without("auth").With("authentication", section["authentication"] ?? credentials));
     }
 
     /// <summary>Before there was an <c>authentication</c> section its users stood beside it, and one for pg_rewind switched that on.</summary>

@@ -81,21 +81,17 @@ public static class ParameterCheck
         var ofNode = Refused(Of(settings)).Where(r => !ofCluster.Contains(r));
         return Problems(
         [
-            .. ofCluster.Select(r => Problem(node, "bootstrap.dcs.postgresql", r.Part, r.Refused)),
-            .. ofNode.Select(r => Problem(node, "postgresql", r.Part, r.Refused)),
+            .. ofCluster.Select(r => Tolerated(r.Refused, Problem(node, "bootstrap.dcs.postgresql", r.Part, r.Refused))),
+            .. ofNode.Select(r => Tolerated(r.Refused, Problem(node, "postgresql", r.Part, r.Refused))),
             .. DataDirectory.HasCluster(settings.DataDir) ? [] : OfFirstStart(node, settings),
             .. first.PermanentSlots.Any(static slot => slot.IsLogical) ? LogicalSlots() : [],
         ]);
 
         IEnumerable<ConfigurationProblem> LogicalSlots()
         {
-            SettingMap document = node.Document.Section("bootstrap.dcs");
             int version = ServerBinaries.MajorVersionAsync(settings).GetAwaiter().GetResult().Version ?? 0;
-            var problems = LogicalSlotRules.Of(document, document, null).Select(static problem => problem with { Path = "bootstrap.dcs." + problem.Path })
-                .ToList();
-            if (problems.Count == 0 && HbaLockout.WhyNoCopies(settings.In(isReplica: false), version) is { } uncopied)
-                problems.Add(new("bootstrap.dcs.slots", uncopied, ConfigurationProblemKind.Conflict, 0, node.Source));
-            return problems;
+            if (HbaLockout.WhyNoCopies(settings.In(isReplica: false), version) is { } uncopied)
+                yield return new("bootstrap.dcs.slots", uncopied, ConfigurationProblemKind.Ignored, 0, node.Source);
         }
 
         List<(string Part, RefusedParameter Refused)> Refused(Dictionary<string, ImmutableSortedDictionary<string, string>> sets) =>
@@ -188,6 +184,13 @@ public static class ParameterCheck
         if (standbyLeader is not null) sets["parameters_standby_leader"] = common.SetItems(standbyLeader.Parameters);
         return sets;
     }
+
+    /// <summary>Patroni leaves out a parameter that PostgreSQL refuses. That is unsafe for TLS, passwords and libraries such as pgaudit.</summary>
+    private static ConfigurationProblem Tolerated(RefusedParameter refused, ConfigurationProblem problem) =>
+        refused.Name.ToLowerInvariant() is var name && (name.EndsWith("_libraries", StringComparison.Ordinal)
+            || SettingHints.Nearest(name, ["ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_min_protocol_version", "password_encryption"]) is not null)
+            ? problem
+            : IgnoredSettings.Ignored(problem);
 
     // What is wrong in every role is found in each set.
     private static IReadOnlyList<ConfigurationProblem> Problems(IEnumerable<ConfigurationProblem> found) => [.. found.Distinct()];

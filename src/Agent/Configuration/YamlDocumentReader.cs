@@ -1,7 +1,7 @@
-using System.Collections.Immutable;
 using System.Text.RegularExpressions;
 using Patroni.Raft.StateMachine.Configuration;
 using YamlDotNet.Core;
+using YamlDotNet.Core.Events;
 using YamlDotNet.RepresentationModel;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -25,7 +25,7 @@ internal static partial class YamlDocumentReader
         {
             YamlLimits.Check(parser);
             var stream = new YamlStream();
-            stream.Load(new StringReader(text));
+            stream.Load(new DistinctScalars(new Parser(new StringReader(text))));
             // A --- with nothing after it begins an empty document.
             var documents = stream.Documents.Where(static one => one.RootNode is not YamlScalarNode { Value: null or "" }).ToList();
             if (documents.Count > 1)
@@ -52,7 +52,6 @@ internal static partial class YamlDocumentReader
         catch (Exception e) when (e is YamlException or InvalidOperationException or ArgumentException)
         {
             var line = e is YamlException yaml ? (int)yaml.Start.Line : 0;
-            // The base type reports a duplicate key, and the value on that line is not at fault.
             var mistake = e.GetType() == typeof(YamlException) || text.Length > LongestExplained ? null
                 : YamlMistakes.Explain(text, e.Message, line, (int)(parser.Current?.End.Line ?? 0), source);
             problems.Add(
@@ -60,6 +59,23 @@ internal static partial class YamlDocumentReader
         }
 
         return null;
+    }
+
+    /// <summary>Gives each scalar a tag of its own. The library then accepts a key that appears twice, as PyYAML does.</summary>
+    private sealed class DistinctScalars(Parser parser) : IParser
+    {
+        private int count;
+
+        public ParsingEvent? Current { get; private set; }
+
+        public bool MoveNext()
+        {
+            bool hasNext = parser.MoveNext();
+            Current = parser.Current is Scalar { Tag.IsEmpty: true } one
+                ? new Scalar(one.Anchor, $"tag:{++count}", one.Value, one.Style, one.IsPlainImplicit, one.IsQuotedImplicit, one.Start, one.End)
+                : parser.Current;
+            return hasNext;
+        }
     }
 
     /// <summary>The values of one document, counted as they are made.</summary>
@@ -98,7 +114,7 @@ internal static partial class YamlDocumentReader
 
         private SettingMap ConvertMap(YamlMappingNode map, int depth)
         {
-            var own = ImmutableArray.CreateBuilder<SettingEntry>();
+            var own = new OrderedDictionary<string, SettingEntry>(StringComparer.Ordinal);
             var merged = new SettingMap([], Line(map), source);
             foreach (var (key, value) in map.Children)
             {
@@ -113,13 +129,12 @@ internal static partial class YamlDocumentReader
                 }
                 else
                 {
-                    own.Add(new(name, Convert(value, depth + 1), Line(key)));
+                    own[name] = new(name, Convert(value, depth + 1) with { Replaces = own.GetValueOrDefault(name).Value }, Line(key));
                 }
             }
 
             // YAML merge keys are shallow and never override the map's own keys.
-            var names = own.Select(static entry => entry.Key).ToHashSet(StringComparer.Ordinal);
-            return merged with { Entries = [.. merged.Entries.Where(entry => !names.Contains(entry.Key)), .. own] };
+            return merged with { Entries = [.. merged.Entries.Where(entry => !own.ContainsKey(entry.Key)), .. own.Values] };
         }
     }
 

@@ -64,12 +64,9 @@ internal static partial class YamlMistakes
     /// <summary>The parser's error in our words. The parser has no error codes, so unknown texts get general advice.</summary>
     public static string Translate(Exception error)
     {
-        const string Duplicate = "Duplicate key ";
         bool Has(string fragment) => error.Message.Contains(fragment, StringComparison.OrdinalIgnoreCase);
         return error switch
         {
-            _ when error.Message.StartsWith(Duplicate, StringComparison.Ordinal) =>
-                $"the key '{error.Message[Duplicate.Length..].ReplaceLineEndings(" ")}' appears twice in one section; remove one of the two",
             AnchorNotFoundException => "an alias (*name) has no anchor (&name); define the anchor, or put the value in quotes",
             _ when Has("escape") || Has("hexadecimal") || Has("surrogate") =>
                 "a backslash in double quotes starts an invalid escape sequence; use single quotes",

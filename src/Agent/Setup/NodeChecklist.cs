@@ -20,6 +20,8 @@ public static class NodeChecklist
             isSupervised ? null : "systemd did not start the agent; make sure that something restarts it after a crash and after a reboot");
         yield return Of("api-tls", "the REST API uses HTTPS", Warning,
             node.RestApi.IsHttps ? null : "the REST API uses plain HTTP, so its password can be read on the network; see docs/security.md");
+        if (node.Notices.IsEmpty) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
+        foreach (string notice in node.Notices) yield return new("configuration", Warning, notice);
         if (File.Exists(node.Source))
         {
             yield return Of("file-mode", "other users cannot read the configuration file", Warning,

@@ -1,4 +1,5 @@
 using System.Text;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Cli.Migration;
@@ -45,11 +46,14 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     /// <param name="isBefore4">Whether Patroni is, or may be, of a version before 4.</param>
     public static MigrationReport OfDynamic(SettingMap dynamic, bool isBefore4 = false)
     {
+        List<ConfigurationProblem> ignored = [];
+        dynamic = IgnoredSettings.OfDynamic(dynamic, ignored);
         (DynamicConfiguration? read, IReadOnlyList<ConfigurationProblem> wrong) = DynamicConfiguration.Parse(dynamic);
         ConfigurationProblem[] problems = [.. wrong.Select(static problem => SettingAdvice.For(DynamicConfigurationSchema.Root, problem)),
             .. UnsupportedSettings.OfDynamic(dynamic)];
         List<string> notices = [.. (read?.Notices ?? [])
             .Where(notice => !problems.Any(problem => notice.StartsWith(problem.Path + " ", StringComparison.Ordinal)))];
+        notices.AddRange(ignored.Select(static warning => $"{warning.Path} {warning.Message}"));
         if (SettingReader.Boolean(dynamic["pause"]) == true) notices.Add("pause is not migrated: the new cluster starts unpaused");
         notices.AddRange(OtherDefaults.Where(other => dynamic[other.Key] is null)
             .Select(
@@ -126,7 +130,7 @@ public sealed record MigrationReport(IReadOnlyList<string> Refused, IReadOnlyLis
     /// <summary>Whether somebody has said something about a setting; notices begin with the path of the one that they are about.</summary>
     private static bool IsNamed(string path, IReadOnlyList<ConfigurationProblem> problems, IReadOnlyList<string> notices) =>
         problems.Any(problem => problem.Path.Length > 0 && (IsIn(path, problem.Path) || IsIn(problem.Path, path)))
-            || notices.Any(notice => notice.StartsWith(path + " ", StringComparison.Ordinal));
+            || notices.Any(notice => notice.StartsWith(path + " ", StringComparison.Ordinal) || notice.Split(": ") is [_, var named, _, ..] && IsIn(path, named));
 
     private static bool IsIn(string path, string section) =>
         path.StartsWith(section, StringComparison.Ordinal) && (path.Length == section.Length || path[section.Length] is '.' or '[');

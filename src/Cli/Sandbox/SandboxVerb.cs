@@ -51,7 +51,7 @@ internal sealed class SandboxVerb
                 throw Invalid($"{foreign.Name} does not apply to the sandbox, which creates its own cluster. Use --config for the cluster's settings.");
             TestOptions? options = verb.Read(parsed);
             SandboxSettings settings = SandboxSettings.Read(parsed.GetValue(verb.config)) with { Sites = Parsed(parsed, verb.sites, ParseSites) };
-            if (settings.Omitted.Count > 0) terminal.Error.WriteLine($"Note: The sandbox does not use {string.Join(", ", settings.Omitted)}.");
+            foreach (string note in settings.Notes) terminal.Error.WriteLine(note);
             return SandboxHost.RunAsync(settings, parsed.GetValue(verb.binDirectory), parsed.GetValue(verb.transport) ?? "tcp", options, terminal);
         });
         root.Subcommands.Add(command);

@@ -46,6 +46,8 @@ internal sealed class TestSession(TestOptions options, Terminal terminal)
     {
         try
         {
+            foreach (string file in new[] { options.JsonFile, options.JUnitFile }.OfType<string>())
+                Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(file)) ?? "/");
             WriteFiles(Report with { Error = "The sandbox has not finished." });
             if (options.LogDirectory is { } logs) Directory.CreateDirectory(logs);
         }

@@ -47,7 +47,9 @@ internal sealed record ConfigChanges(string? Replace, string? Apply, IReadOnlyLi
         var read = file != "-" ? ConfigurationFiles.Read(file, problems)
             : ConfigurationText.Read(input, "standard input", problems) is { } text ? ConfigurationFiles.Parse(text, "standard input", problems)
             : null;
-        return read ?? throw new CliException(string.Join('\n', ConfigurationProblem.Bounded(problems)));
+        // Unlike a file of long standing, a change is checked strictly.
+        problems.AddRange(IgnoredSettings.Repeated(read ?? SettingMap.Empty).Select(static twice => twice with { Message = IgnoredSettings.Twice }));
+        return problems.Count == 0 ? read! : throw new CliException(string.Join('\n', ConfigurationProblem.Bounded(problems)));
     }
 
     // Names of parameters may hold dots (extensions' settings), so everything behind postgresql.parameters. is one name.

@@ -138,7 +138,7 @@ internal static class NodeVerbs
 
         foreach (var notice in result.Notices)
         {
-            terminal.Complain(LogLevel.Warning, "Note: " + notice);
+            terminal.Complain(LogLevel.Warning, (result.Warnings.Any(warning => warning.ToString() == notice) ? "Warning: " : "Note: ") + notice);
         }
 
         foreach (var problem in problems)
@@ -179,8 +179,11 @@ internal static class NodeVerbs
         List<ConfigurationProblem> problems = [.. HostChecks.Check(read), .. further(read)];
         List<string> notices = [.. result.Notices, .. UserCommands.NotesOf(read)];
         // A member starts all the same: its PostgreSQL may need the agent.
-        if (HostChecks.IsFirstStart(read)) problems.AddRange(LoopbackCheck.Of(read));
+        bool isFirstStart = HostChecks.IsFirstStart(read);
+        if (isFirstStart) problems.AddRange(LoopbackCheck.Of(read));
         else notices.AddRange(LoopbackCheck.Of(read).Select(static problem => problem.ToString()));
-        return (result with { Notices = notices }, ConfigurationProblem.Bounded(problems));
+        if (isFirstStart && read.Postgresql is { } local) DynamicConfigurationCache.Read(local.DataDirectory, problems);
+        var isIgnored = problems.ToLookup(static problem => problem.Kind == ConfigurationProblemKind.Ignored);
+        return ((result with { Notices = notices }).Warn(isIgnored[true]), ConfigurationProblem.Bounded(isIgnored[false]));
     }
 }

@@ -23,6 +23,9 @@ public enum ConfigurationProblemKind
 
     /// <summary>Values that are fine each, and cannot go together.</summary>
     Conflict,
+
+    /// <summary>A mistake that Patroni tolerates in a file. It is a warning, and the node starts.</summary>
+    Ignored,
 }
 
 /// <summary>

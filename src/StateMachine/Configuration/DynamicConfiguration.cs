@@ -115,6 +115,9 @@ public sealed record DynamicConfiguration
     /// <summary>Whether the standbys that may lead have copies of logical slots. Without it nothing at all is done for any.</summary>
     public bool CopiesLogicalSlots { get; private init; }
 
+    /// <summary>Whether the primary's agent manages <c>synchronized_standby_slots</c>.</summary>
+    public bool ManagesStandbySlots { get; private init; }
+
     /// <summary>The names of the permanent logical slots that a primary keeps.</summary>
     public IEnumerable<string> LogicalSlotNames =>
         PermanentSlots.Where(slot => CopiesLogicalSlots && slot is { IsLogical: true, ClusterType: not "standby" }).Select(static slot => slot.Name);
@@ -229,7 +232,8 @@ public sealed record DynamicConfiguration
             DropsUnknownSlots = SettingReader.Boolean(d["drop_unknown_slots"]) ?? false,
             Postgresql = DynamicPostgres.From(d.Section("postgresql")),
         };
-        return read with { Notices = DynamicConfigurationRules.Notices(read), CopiesLogicalSlots = LogicalSlotRules.AreCopied(read) };
+        read = read with { CopiesLogicalSlots = LogicalSlotRules.AreCopied(read), ManagesStandbySlots = LogicalSlotRules.AreAwaited(read) };
+        return read with { Notices = DynamicConfigurationRules.Notices(read) };
     }
 
     internal static TimingsInForce WrittenTimingsOf(SettingMap d) => new(

@@ -31,6 +31,7 @@ public static partial class DynamicConfigurationRules
     {
         "primary_stall_timeout" => FeatureLevels.StallsLevel,
         "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,
+        "manage_synchronized_standby_slots" => FeatureLevels.StandbySlotsLevel,
         _ => 0,
     };
 
@@ -82,6 +83,11 @@ public static partial class DynamicConfigurationRules
         if (read.SynchronousFastFailover && read.SynchronousMode == SynchronousMode.Off)
         {
             notices.Add("synchronous_fast_failover has no effect while synchronous_mode is off: a failover waits for the lease");
+        }
+
+        if (SettingReader.Boolean(read.Document["manage_synchronized_standby_slots"]) == true && !read.ManagesStandbySlots)
+        {
+            notices.Add("manage_synchronized_standby_slots has no effect without synchronous_mode and postgresql.use_slots");
         }
 
         if (read.SynchronousMode != SynchronousMode.Off && CommitOfNobody(read.Postgresql) is { } commit)

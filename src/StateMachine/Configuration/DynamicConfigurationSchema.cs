@@ -99,6 +99,8 @@ public static class DynamicConfigurationSchema
                 "A leader election prefers candidates with ready copies of all logical slots. 'preferred' only breaks ties. 'required' also outranks more WAL, "
                     + "within maximum_lag_on_failover.",
                 ["preferred", "required"], "preferred", Dynamic),
+            Of("manage_synchronized_standby_slots", SettingType.Boolean,
+                "With synchronous_mode, from PostgreSQL 17 on: manage synchronized_standby_slots even without a permanent logical slot.", "off", Dynamic),
             Of("drop_unknown_slots", SettingType.Boolean, "Drop every slot that is neither a member's nor permanent nor ignored, as Patroni does.", "off",
                 Dynamic),
             PostgresqlSchema.Section,

@@ -42,6 +42,11 @@ public static class LogicalSlotRules
         && (read.PermanentSlots.Any(static slot => slot.IsLogical && slot.ClusterType != "standby")
             || SettingReader.Boolean(read.Document.Find("postgresql.parameters.sync_replication_slots")) == true);
 
+    /// <summary>Whether logical consumers wait for the standbys.</summary>
+    internal static bool AreAwaited(DynamicConfiguration read) => AreCopied(read)
+        || (SettingReader.Boolean(read.Document["manage_synchronized_standby_slots"]) == true
+            && read.SynchronousMode != SynchronousMode.Off && AreSlotsUsed(read.Document));
+
     private static string? WhyNot(SettingMap whole) =>
         !IsWalLogical(whole) ? $"a logical slot needs {WalLevel}: logical, and PostgreSQL must be restarted after that change"
         : !AreSlotsUsed(whole) ? $"a logical slot needs {UseSlots}: true"

@@ -12,6 +12,8 @@ public static class SettingAdvice
     private static readonly Dictionary<string, string> Meant = new(StringComparer.Ordinal)
     {
         ["restapi.cacert"] = "restapi.cafile",
+        ["restapi.username"] = "restapi.authentication.username",
+        ["restapi.password"] = "restapi.authentication.password",
         ["ctl.cafile"] = "ctl.cacert",
         ["bootstrap.basebackup"] = "postgresql.basebackup",
         ["postgresql.pg_rewind"] = "postgresql.authentication.rewind",

@@ -17,6 +17,9 @@ public abstract record SettingValue(int Line, string? Source)
     /// Whether a # follows on the same line with something right behind it, which YAML takes for a comment and whoever wrote a password perhaps did not.
     /// </summary>
     public bool PrecedesHash { get; init; }
+
+    /// <summary>The earlier value of a key that appears twice in a YAML map, or null.</summary>
+    public SettingValue? Replaces { get; init; }
 }
 
 /// <summary>An absent value (<c>key:</c> or <c>null</c>); in a patch it removes the key.</summary>

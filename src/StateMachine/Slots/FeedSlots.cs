@@ -19,7 +19,7 @@ public static class FeedSlots
         world.Slots.All.Where(slot => !slot.IsPhysical && !IsSpent(slot) && world.State.Settings.LogicalSlotNames.Contains(slot.Name));
 
     /// <summary>Whether consumers of this node's slots wait for standbys (<see cref="FeedStandbys"/>).</summary>
-    public static bool AreGuarded(NodeObservation world) => world.State.Settings.CopiesLogicalSlots && FeedCopies.ServerCopies(world);
+    public static bool AreGuarded(NodeObservation world) => world.State.Settings.ManagesStandbySlots && FeedCopies.ServerCopies(world);
 
     /// <summary>
     /// The logical slots of a primary whose consumers may be sent away when it stops: what they have not confirmed they get from the copies on the next

@@ -192,7 +192,7 @@ public static class SlotPlan
     {
         SlotDuty Do(SlotOwner owner, SlotStep step, SlotRule rule) => new(slot.Name, owner, step, rule);
         if (IsIgnored(view, slot)) return Do(SlotOwner.Ignored, SlotStep.Keep, SlotRule.Ignored);
-        if (FeedSlots.AreGuarded(view.Observed) && FeedSlots.IsLeftOver(view, slot))
+        if (view.State.Settings.CopiesLogicalSlots && FeedSlots.AreGuarded(view.Observed) && FeedSlots.IsLeftOver(view, slot))
             return Do(SlotOwner.Server, MayDrop(view, slot) ? SlotStep.Drop : SlotStep.Keep, SlotRule.LeftOver);
         if (slot.IsSynced && view.Server is StandbyServer)
             return Do(SlotOwner.Server, SlotStep.Keep, FeedSlots.HasStaleCopies(view.Observed) ? SlotRule.StaleCopy : SlotRule.Copy);

@@ -85,4 +85,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which the settings for sites exist, a witness has a site, and the Raft leader probes the links.</summary>
     public const int CrossSiteLevel = 8;
+
+    /// <summary>The feature level from which the log knows <c>manage_synchronized_standby_slots</c>.</summary>
+    public const int StandbySlotsLevel = 8;
 }

@@ -129,11 +129,12 @@ public sealed class MigrateTests : IDisposable
             retry_timeout: 10
             pause: true
             maximum_lag_on_failover: much
+            synchronous_mode: maybe
             postgresql: {use_slots: true, pg_hba_witness: [local all all peer], parameters: {port: 1, work_mem: 8MB}}
             """));
-        Assert.Equal(2, report.Refused.Count);
-        Assert.Contains(report.Refused, static line => line.Contains("pg_hba_witness", StringComparison.Ordinal));
-        Assert.Contains(report.Refused, static line => line.Contains("maximum_lag_on_failover", StringComparison.Ordinal));
+        Assert.Contains("synchronous_mode", Assert.Single(report.Refused));
+        Assert.Contains(report.Changed, static line => line.Contains("pg_hba_witness", StringComparison.Ordinal));
+        Assert.Contains(report.Changed, static line => line.Contains("maximum_lag_on_failover", StringComparison.Ordinal));
         Assert.Contains(report.Changed, static line => line.Contains(": pause ", StringComparison.Ordinal));
         Assert.Contains(report.Changed, static line => line.Contains(": ttl is not set: the default is 10 s instead of Patroni's 30 s", StringComparison.Ordinal));
         Assert.Equal(["loop_wait", "retry_timeout", "postgresql.use_slots"], report.Unaffected.Take(3).Select(static path => path[(path.IndexOf('.') + 1)..]));
@@ -225,10 +226,10 @@ public sealed class MigrateTests : IDisposable
     {
         await using var api = await FakeApi.StartAsync();
         string old = fixture.Write(Before + "citus: {group: 0}\n" + After, "old.yml"),
-            dynamic = fixture.Write("ttl: 30\npostgresql: {pg_hba_witness: [local all all peer]}\n", "dynamic.yml");
+            dynamic = fixture.Write("ttl: 30\npostgresql: {pg_hab: [local all all peer]}\n", "dynamic.yml");
         (int code, string output, _) = await api.RunAsync($"migrate --check {old} --dcs {dynamic} -o {fixture.Directory}/new.yml");
         Assert.Equal(1, code);
-        Assert.Contains($"{dynamic}:2: postgresql.pg_hba_witness", output);
+        Assert.Contains($"{dynamic}:2: postgresql.pg_hab", output);
     }
 
     /// <summary>Neither may a voter forget its votes while the group goes on, nor a PostgreSQL run on that nobody would end.</summary>

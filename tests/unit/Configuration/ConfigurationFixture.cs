@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.UnitTests.Configuration;
 
@@ -60,4 +61,11 @@ internal sealed class ConfigurationFixture : IDisposable
         });
 
     public void Dispose() => System.IO.Directory.Delete(Directory, recursive: true);
+}
+
+internal static class ConfigurationFindings
+{
+    /// <summary>The errors and warnings, in the order of the file.</summary>
+    public static ConfigurationProblem[] Findings(this ConfigurationResult result) =>
+        [.. result.Warnings.Concat(result.Problems).OrderBy(static problem => problem.Line == 0 ? int.MaxValue : problem.Line)];
 }

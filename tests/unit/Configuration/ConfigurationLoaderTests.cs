@@ -11,7 +11,7 @@ public sealed class ConfigurationLoaderTests : IDisposable
     public void Dispose() => fixture.Dispose();
 
     private string[] Problems(string text, string file = "patroni.yml", string? name = null, bool witness = false, params (string, string)[] environment) =>
-        [.. fixture.Load(text, file, name, witness, null, environment).Problems.Select(p => p.ToString().Replace(fixture.Directory + "/", ""))];
+        [.. fixture.Load(text, file, name, witness, null, environment).Findings().Select(p => p.ToString().Replace(fixture.Directory + "/", ""))];
 
     [Fact]
     public void A_small_file_has_Patronis_defaults()
@@ -154,16 +154,16 @@ public sealed class ConfigurationLoaderTests : IDisposable
         [
             "patroni.yml:1: scope: must be text, not a list",
             "patroni.yml:1: name: is required but not set; add this key (Name of the node, unique in the cluster)",
-            "patroni.yml:2: nmae: is not a known key; did you mean 'name'?",
-            "patroni.yml:3: ttl: is not a known key here; did you mean 'bootstrap.dcs.ttl'? In a running cluster, use 'patroni-raft edit-config'",
+            "patroni.yml:2: nmae: is not a known key; did you mean 'name'? (the setting is ignored)",
+            "patroni.yml:3: ttl: is not a known key here; did you mean 'bootstrap.dcs.ttl'? In a running cluster, use 'patroni-raft edit-config' (the setting is ignored)",
             "patroni.yml:5: restapi.listen: must be host:port, not the text '127.0.0.1'",
             "patroni.yml:6: restapi.verify_client: must be one of none, optional, required, not the text 'maybe'",
             "patroni.yml:8: raft.self_addr: 10.0.0.1:7008 can be reached from other machines: set raft.password (make one with 'patroni-raft raft password') "
                 + "or raft.tls on all nodes",
             "patroni.yml:10: raft.partner_adrs: is not a known key; did you mean 'partner_addrs'?",
             "patroni.yml:13: bootstrap.dcs.ttl: must be a time in seconds, or with a unit (ms, s, min, h, d) from 0 s to 86400 s, not the text 'long'",
-            "patroni.yml:16: bootstrap.dcs.postgresql.parameters.max_connections: must be a whole number from 25 to 262143, not 3",
-            "patroni.yml:17: bootstrap.method: names 'wal_e', but there is no section bootstrap.wal_e with a command",
+            "patroni.yml:16: bootstrap.dcs.postgresql.parameters.max_connections: must be a whole number from 25 to 262143, not 3 (the setting is ignored)",
+            "patroni.yml:17: bootstrap.method: names 'wal_e', but there is no section bootstrap.wal_e with a command (initdb is used)",
             "patroni.yml:20: postgresql.data_dir: must be text, not a map",
             "patroni.yml:21: postgresql.use_pg_rewind: must be a boolean (true/false, on/off, yes/no), not the text 'perhaps'",
             "patroni.yml:23: postgresql.authentication.replication: is required but not set; add this section with username",
@@ -175,14 +175,12 @@ public sealed class ConfigurationLoaderTests : IDisposable
     public void Json_has_lines_too()
     {
         var problems = Problems("{\n  \"scope\": \"a\\ud83d\\ude00\",\n\t\"name\": 5,\n  \"bogus\": [\n 1],\n  \"restapi\": {}\n}", "patroni.json");
-        Assert.Contains("patroni.json:4: bogus: is not a known key: remove it, or write it below 'postgresql.parameters' when it is a parameter of PostgreSQL",
-            problems);
+        Assert.Contains(problems, problem => problem.StartsWith("patroni.json:4: bogus: is not a known key", StringComparison.Ordinal));
         Assert.Contains(problems, problem => problem.StartsWith("patroni.json:6: restapi.listen: is required but not set", StringComparison.Ordinal));
     }
 
     [Theory]
     [InlineData("a: [", "patroni.yml", 1)]
-    [InlineData("scope: a\nscope: b\n", "patroni.yml", 2)]
     [InlineData("scope: a\n  name: b\n", "patroni.yml", 2)]
     [InlineData("- a\n", "patroni.yml", 1)]
     [InlineData("a: 1\n---\nb: 2\n", "patroni.yml", 3)]
@@ -351,13 +349,9 @@ public sealed class ConfigurationLoaderTests : IDisposable
     [InlineData("postgresql.listen=*:8008", "postgresql.listen")]
     [InlineData("restapi.verify_client=required", "restapi.verify_client")]
     [InlineData("restapi.keyfile=/k", "restapi.keyfile")]
-    [InlineData("restapi.connect_address=0.0.0.0:8008", "restapi.connect_address")]
-    [InlineData("postgresql.create_replica_methods=[wal_e, basebackup]", "postgresql.create_replica_methods")]
-    [InlineData("postgresql.wal_e={keep_data: true}", "postgresql.wal_e")]
     [InlineData("name=a/b", "name")]
     [InlineData("name=__patroni_strict_sync_replica_placeholder__", "name")]
     [InlineData("bootstrap.dcs={standby_cluster: {port: 5432}}", "bootstrap.dcs.standby_cluster.host")]
-    [InlineData("bootstrap.dcs={slots: {s: {type: logical, database: d, plugin: p}}}", "bootstrap.dcs.slots.s")]
     [InlineData("citus={group: 0, database: c}", "citus")]
     public void Values_that_cannot_go_together_are_refused_with_their_key(string set, string path) =>
         Assert.Contains(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Problems, p => p.Path == path);

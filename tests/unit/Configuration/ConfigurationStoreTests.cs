@@ -29,7 +29,7 @@ public sealed class ConfigurationStoreTests : IDisposable
     {
         var store = Open();
         var before = store.Current;
-        fixture.Write(ConfigurationFixture.Minimal + "tags: {nofailover: 3}\nbogus: 1\n");
+        fixture.Write(ConfigurationFixture.Minimal + "tags: {nofailover: 3}\nwatchdog: {mode: 7}\n");
         Assert.Equal(2, store.Reload().Problems.Count);
         Assert.Same(before, store.Current);
         File.Delete(Path.Combine(fixture.Directory, "patroni.yml"));
@@ -70,7 +70,6 @@ public sealed class ConfigurationStoreTests : IDisposable
     [Theory]
     [InlineData("{\"ttl\": 20")]
     [InlineData("{\"ttl\": -1}")]
-    [InlineData("{\"slots\": {\"a\": {\"type\": \"logical\", \"database\": \"d\", \"plugin\": \"p\"}}}")]
     [InlineData("")]
     public void A_broken_cache_is_reported_and_not_used(string text)
     {

@@ -95,7 +95,7 @@ public sealed class MistakeTests : IDisposable
     [InlineData("data_dri", "'data_dir'")]
     public void A_misplaced_parameter_gets_the_place_where_it_belongs(string key, string hint)
     {
-        Assert.Contains(hint, Assert.Single(fixture.Load(ConfigurationFixture.Minimal + $"  {key}: 1\n").Problems).Message);
+        Assert.Contains(hint, Assert.Single(fixture.Load(ConfigurationFixture.Minimal + $"  {key}: 1\n").Warnings).Message);
         Assert.Contains(hint, Assert.Single(DynamicConfiguration.Validate($$$"""{"postgresql": {"{{{key}}}": 1}}""")).Message);
     }
 
@@ -133,14 +133,14 @@ public sealed class MistakeTests : IDisposable
     [InlineData("raft.data_dir=data", "outside")]
     [InlineData("postgresql.state_dir=./data/../data/agent/", "outside")]
     public void So_does_one_of_a_file(string set, string advice) =>
-        Assert.Contains(advice, Assert.Single(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Problems).Message);
+        Assert.Contains(advice, Assert.Single(fixture.Load(ConfigurationFixture.Minimal, set: [set]).Findings()).Message);
 
     [Fact]
-    public void What_is_refused_is_not_said_to_be_accepted()
+    public void An_ignored_slot_is_not_said_to_be_accepted()
     {
         var result = fixture.Load(ConfigurationFixture.Minimal, set: ["bootstrap.dcs.slots.feed={type: logical, database: d, plugin: p}"]);
-        Assert.Equal("bootstrap.dcs.slots.feed", Assert.Single(result.Problems).Path);
-        Assert.DoesNotContain(result.Notices, static notice => notice.Contains("slots.feed", StringComparison.Ordinal));
+        Assert.Equal("bootstrap.dcs.slots.feed", Assert.Single(result.Warnings).Path);
+        Assert.Single(result.Notices, static notice => notice.Contains("slots.feed", StringComparison.Ordinal));
     }
 
     [Theory]

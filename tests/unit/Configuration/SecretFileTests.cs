@@ -146,11 +146,12 @@ public sealed class SecretFileTests : IDisposable
     [InlineData("password=hunter2")]
     [InlineData("password_file=secret")]
     [InlineData("second_password=hunter2")]
-    public void Secret_is_refused_in_the_dynamic_configuration(string setting)
+    public void Secret_stays_out_of_the_dynamic_configuration(string setting)
     {
         fixture.Write("hunter2", "secret");
-        Assert.Equal("bootstrap.dcs.postgresql.authentication",
-            Assert.Single(fixture.Load(Minimal, set: [$"bootstrap.dcs.postgresql.authentication.superuser.{setting}"]).Problems).Path);
+        ConfigurationResult result = fixture.Load(Minimal, set: [$"bootstrap.dcs.postgresql.authentication.superuser.{setting}"]);
+        Assert.Equal("bootstrap.dcs.postgresql.authentication", Assert.Single(result.Warnings).Path);
+        Assert.DoesNotContain("hunter2", result.Configuration!.Bootstrap.DynamicJson + string.Concat(result.Notices));
     }
 
     [Fact]

@@ -50,7 +50,6 @@ public sealed class SpellingTests : IDisposable
     [InlineData("postgresql.listen=:5432", "unix socket only")]
     [InlineData("postgresql.listen=127.0.0.1, ::1:5432", "[::1]:5432")]
     [InlineData("postgresql.proxy_address=:6432", "wildcard address")]
-    [InlineData("restapi.connect_address=10.0.0.1", "host:port")]
     [InlineData("restapi.ciphers=HIHG", "HIHG")]
     [InlineData("log.format=%(levelnam)s", "levelnam")]
     [InlineData("log.format=[message]", "log.type: json")]

@@ -30,7 +30,6 @@ public sealed class SyntaxMessageTests
     }
 
     [Theory]
-    [InlineData("a: 1\na: 2\n", "'a' appears twice")]
     [InlineData("a:\n    b: 1\n  c: 2\n", "the indentation and the colons")]
     [InlineData("a: 1\nb\nc: 2\n", "the indentation and the colons")]
     [InlineData("a: [\n", "closing bracket")]

@@ -36,7 +36,7 @@ public sealed class InputTests : IDisposable
     [InlineData("-c dcs.yml", "Use --config")]
     [InlineData("--config /nonexistent/dcs.yml", "does not exist")]
     [InlineData("--bin-dir /nonexistent", "--bin-dir")]
-    [InlineData("--json /nonexistent/report.json", "Cannot write")]
+    [InlineData("--json /dev/null/report.json", "Cannot write")]
     public async Task Invalid_arguments_exit_with_2(string arguments, string reason)
     {
         using StringWriter output = new(), error = new();
@@ -55,6 +55,16 @@ public sealed class InputTests : IDisposable
         File.WriteAllText(file, text, Encoding.GetEncoding(encoding));
         SandboxSettings settings = SandboxSettings.Read(file);
         Assert.Equal((TimeSpan.FromSeconds(7), true, true), (settings.Ttl, settings.IsSynchronous, settings.Dynamic.Postgresql.UsePgRewind));
+    }
+
+    [Fact]
+    public void Production_sizes_are_reduced_and_labels_are_ignored()
+    {
+        File.WriteAllText(file, "{pg_cluster: x, postgresql: {parameters: {shared_buffers: 32GB, huge_pages: on, wal_buffers: 64, work_mem: 1GB}}}");
+        SandboxSettings settings = SandboxSettings.Read(file);
+        var parameters = settings.Dynamic.Postgresql.Parameters;
+        Assert.Equal(["128MB", "try", "64", "1GB"], new[] { "shared_buffers", "huge_pages", "wal_buffers", "work_mem" }.Select(name => parameters[name]));
+        Assert.Collection(settings.Notes, note => Assert.Contains("pg_cluster", note), note => Assert.Contains("shared_buffers from 32GB", note));
     }
 
     [Theory]

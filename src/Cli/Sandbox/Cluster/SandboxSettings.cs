@@ -30,6 +30,9 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
     /// <summary>The site of each node; null without <c>--sites</c>.</summary>
     public IReadOnlyList<string>? Sites { get; init; }
 
+    /// <summary>How the settings differ from the user's file, a line each.</summary>
+    public IReadOnlyList<string> Notes { get; init; } = [];
+
     public bool IsSynchronous => Dynamic.SynchronousMode != SynchronousMode.Off;
 
     public TimeSpan Ttl => TimeSpan.FromMilliseconds(Dynamic.TtlMs);
@@ -45,10 +48,12 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
             given = given.Find("bootstrap.dcs") as SettingMap ?? throw new CliException(
                 $"{file} is a node's configuration without bootstrap.dcs. Use the output of 'patroni-raft show-config'.", 2);
         }
-        // Before anything is omitted, so that a misspelled key is an error.
+        List<ConfigurationProblem> ignored = [];
+        given = IgnoredSettings.OfDynamic(given, ignored);
+        // Before anything is omitted, so that every invalid value is an error.
         _ = Parse(given);
 
-        List<string> omitted = [];
+        List<string> omitted = [], reduced = [];
         SettingMap Keep(SettingMap map, string prefix, Func<string, bool> keeps)
         {
             omitted.AddRange(map.Entries.Where(entry => !keeps(entry.Key)).Select(entry => prefix + entry.Key));
@@ -58,13 +63,22 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
         SettingMap postgres = Keep(given.Section("postgresql"), "postgresql.", KeptPostgresKeys.Contains);
         foreach (string section in ParameterSections.Where(section => postgres[section] is not null))
         {
-            postgres = postgres.With(section, Keep(postgres.Section(section), $"postgresql.{section}.", static name => !IsOutside(name)));
+            SettingMap inside = Keep(postgres.Section(section), $"postgresql.{section}.", static name => !IsOutside(name));
+            postgres = postgres.With(section, SandboxLimits.Apply(inside, reduced));
         }
         DynamicConfiguration dynamic = Parse(SettingJson.ParseObject(Defaults, problems)!.Merge(kept.With("postgresql", postgres)));
         int standbys = SandboxDirectory.NodeNames.Count - 1;
         if (dynamic is { SynchronousMode: not SynchronousMode.Off, SynchronousModeStrict: true } && dynamic.SynchronousNodeCount > standbys)
             throw new CliException($"{file}: synchronous_node_count must be at most {standbys}, the number of standbys in the sandbox.", 2);
-        return new(dynamic, omitted);
+        return new(dynamic, omitted)
+        {
+            Notes =
+            [
+                .. ignored.Select(static warning => $"Warning: {warning}"),
+                .. omitted.Count == 0 ? [] : new[] { $"Note: The sandbox does not use {string.Join(", ", omitted)}." },
+                .. reduced.Count == 0 ? [] : new[] { $"Note: Three servers share this machine, so the sandbox reduces {string.Join(", ", reduced)}." },
+            ],
+        };
     }
 
     /// <summary>Whether a parameter names commands, files or standbys of another installation. An archive_command must never get a sandbox's WAL.</summary>
