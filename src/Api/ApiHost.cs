@@ -191,6 +191,7 @@ public sealed class ApiHost : IAsyncDisposable
                     listen.Use(gate.Around);
                     if (shared is not null) listen.Use(shared.Around);
                     Protect(listen, certificates);
+                    listen.Use(LenientRequests.Around);
                 });
             }
         });

@@ -54,6 +54,8 @@ internal static class HealthPaths
     public static HealthCheck OfAnyPath(string path)
     {
         bool Has(string word) => path.Contains(word, StringComparison.Ordinal);
+        if (path.StartsWith("/liveness/", StringComparison.Ordinal)) return HealthCheck.Liveness;
+        if (path.StartsWith("/readiness/", StringComparison.Ordinal)) return HealthCheck.Readiness;
         if (Has("standby_leader") || Has("standby-leader")) return HealthCheck.StandbyLeader;
         if (Has("leader")) return HealthCheck.Leader;
         if (Has("master") || Has("primary") || Has("read-write")) return HealthCheck.Primary;
