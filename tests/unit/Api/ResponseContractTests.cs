@@ -85,10 +85,9 @@ public sealed class ResponseContractTests
     {
         static JsonNode? Translate(JsonNode? node) => node switch
         {
-            JsonObject keys when keys.ContainsKey("nullable") => new JsonObject
-            {
-                ["anyOf"] = new JsonArray(new JsonObject { ["type"] = "null" }, Copy(keys.Where(static key => key.Key != "nullable"))),
-            },
+            // OpenAPI 3.0.3: nullable adds null to the type in the same object, and lifts no other constraint.
+            JsonObject keys when keys.ContainsKey("nullable") => Copy(keys.Where(static key => key.Key != "nullable")
+                .Select(static key => key.Key == "type" ? new(key.Key, new JsonArray((string)key.Value!, "null")) : key)),
             JsonObject keys => Copy(keys),
             _ => node?.DeepClone(),
         };

@@ -61,8 +61,8 @@ internal sealed class ContractSchemas
     {
         DocAttribute doc = Doc(key);
         JsonObject schema = doc.AcceptsNumber ? Either("number", "string") : Of(key.PropertyType, isRequest);
-        // OpenAPI 3.0 ignores every key beside a reference, and allows null only beside a type.
-        if (schema.ContainsKey("$ref") && (WritesNull(key) || doc.Description is not null))
+        // OpenAPI 3.0 ignores every key beside a reference.
+        if (schema.ContainsKey("$ref") && !WritesNull(key) && doc.Description is not null)
             schema = Object(("type", "object"), ("allOf", new JsonArray(schema)));
         if (WritesNull(key)) schema = OrNull(schema);
         if (doc.Format is { } format) schema["format"] = format;
@@ -84,8 +84,10 @@ internal sealed class ContractSchemas
 
     private static JsonObject Either(string first, string second) => Object(("oneOf", new JsonArray(Plain(first), Plain(second))));
 
-    private static JsonObject OrNull(JsonObject schema)
+    /// <summary>In OpenAPI 3.0, <c>nullable</c> only extends the type beside it. A referenced schema would still refuse null.</summary>
+    private JsonObject OrNull(JsonObject schema)
     {
+        if ((string?)schema["$ref"] is { } reference) schema = Components[reference.Split('/')[^1]]!.DeepClone().AsObject();
         schema["nullable"] = true;
         return schema;
     }
