@@ -30,8 +30,13 @@ public sealed class ConsoleTests
             """);
         await browser.UntilAsync("the event list", "document.querySelector('#events [data-key]')");
 
+        await browser.EvaluateAsync("""
+            new MutationObserver(() => { window.claimsResponse ||= document.body.textContent.includes('responds to this browser'); })
+              .observe(document.body, { subtree: true, childList: true, characterData: true })
+            """);
         (TestNode next, long shownAfterMs) = await FailOverAsync(cluster, browser, old);
         await browser.UntilAsync("the dead node to be grey", $"document.querySelector('#columns .absent')?.dataset.key === '{old.Name}'");
+        Assert.False((bool)(await browser.EvaluateAsync("!!window.claimsResponse"))!);
         await browser.UntilAsync("the quorum to be thin",
             "document.querySelector('#quorum').textContent.includes('One more failure loses the quorum. 3 of 4 report')");
         await Wait.UntilAsync("the page to ask a node that can check parameters", () =>
@@ -44,13 +49,13 @@ public sealed class ConsoleTests
         await ReturnAsync(cluster, browser, old);
 
         // A machine that gives the browser no processor for seconds says nothing about the page: it may try again.
-        for (int again = 0; again < 4 && shownAfterMs > 2000; again++)
+        for (int again = 0; SpeedLimit.IsEnforced && again < 4 && shownAfterMs > 2000; again++)
         {
             old = await cluster.PrimaryAsync();
             shownAfterMs = Math.Min(shownAfterMs, (await FailOverAsync(cluster, browser, old)).ShownAfterMs);
             await ReturnAsync(cluster, browser, old);
         }
-        Assert.InRange(shownAfterMs, 0, 2000);
+        SpeedLimit.Check("Showing the new primary", shownAfterMs, 2000);
         await SwitchOverAsync(cluster, browser);
 
         string[] nodes = [.. cluster.Nodes.Select(static node => node.ApiUrl + "/")];
@@ -61,6 +66,12 @@ public sealed class ConsoleTests
         await AcceptLossAsync(browser);
         await StayWithOneWitnessAsync(cluster, browser);
         await OpenedByAnotherNameAsync(cluster, browser);
+
+        await browser.OpenAsync((await cluster.PrimaryAsync()).ApiUrl + "/ui/");
+        await browser.UntilAsync("the page to show the primary", Leader);
+        foreach (TestNode node in cluster.Nodes) node.Crash();
+        await browser.UntilAsync("a red dot beside the outage",
+            "document.querySelector('#headline.bad')?.textContent.startsWith('No node is reachable')");
     });
 
     /// <summary>The browser reaches no node with PostgreSQL, and the witness under two addresses, as if there were two.</summary>

@@ -1,6 +1,6 @@
 // One look at the cluster a second. Nothing is shown that the last answers did not say.
 
-let lease = null, turns = 0, reached = {}, reports = {};
+let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {};
 
 async function look() {
   const [cluster, state] = await Promise.all([read('cluster'), read('state')]);
@@ -21,12 +21,15 @@ async function look() {
   // When this page last saw a new report of each member.
   reports = Object.fromEntries(Object.entries(state.members).map(([name, { raft }]) =>
     [name, reports[name]?.index === raft.last_touch_index ? reports[name] : { index: raft.last_touch_index, seen: performance.now() }]));
-  if (turns % 5 === 0) {
-    // Neither holds up the picture.
-    readTrend().catch(() => {});
-    askEverybody(state.peers).then(found => { reached = found; });
+  // Neither holds up the picture.
+  if (turns % 5 === 0) readTrend().catch(() => {});
+  const askedAt = performance.now();
+  // An answer from before a member fell silent does not show that its agent still responds.
+  const silent = seen.cluster?.members.filter(one => isSilent(one, seen)).map(one => one.name) ?? [];
+  if (turns % 5 === 0 || silent.some(name => reached[name] !== false && !confirmed.includes(name))) {
+    askEverybody(state.peers).then(found => { if (askedAt > reachedAt) [reached, confirmed, reachedAt] = [found, silent, askedAt]; });
   }
-  seen = { cluster, state, explain, lease, reached, reports, self: seen.from === at ? seen.self : (await read('patroni')).patroni.name, from: at };
+  seen = { cluster, state, explain, lease, reached, confirmed, reports, self: seen.from === at ? seen.self : (await read('patroni')).patroni.name, from: at };
 }
 
 /** Whatever happens is told at once; what is missed the next look finds. */
@@ -136,6 +139,7 @@ while (true) {
     } catch (error) {
       // A picture that stands still would lie.
       document.body.classList.add('stale');
+      byId('headline').className = 'bad';
       show(byId('headline'), 'The console cannot display the response of the node. Reload the page.');
       reportError(error);
     }
@@ -150,6 +154,10 @@ while (true) {
   } else if (await turnToAnother(false)) {
     continue;
   } else {
+    byId('headline').className = 'bad';
+    // What this browser reached earlier says nothing about now.
+    reached = {};
+    if (seen.cluster) showTopology({ ...seen, reached });
     // A page may not ask every node that a person can open: one that wants a client certificate, or has an IPv6 address.
     show(byId('headline'), seen.cluster ? 'No node is reachable, so this page is out of date. Retrying.' : 'This node is not responding yet. Retrying.',
       others.filter(url => url !== at).map(url => [' ', el('a', { href: `${url}ui/`, 'data-key': url }, new URL(url).host)]));

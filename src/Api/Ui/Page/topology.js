@@ -41,7 +41,7 @@ function showTopology(seen) {
   const members = [...cluster.members].sort((a, b) => a.name.localeCompare(b.name));
   const depthOf = (member, guard = 9) => isLeader(member) || !guard ? 0 : 1 + (upstreamOf(member, members) ? depthOf(upstreamOf(member, members), guard - 1) : 0);
   const columns = [[], []];
-  for (const member of members) (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, members), { lease, phase: state.lifecycle.phase, takeover: explain.takeover.find(one => one.name === member.name), reached: reached[member.name], silent: isSilent(member, seen) }));
+  for (const member of members) (columns[Math.min(depthOf(member), 3)] ??= []).push(card(member, upstreamOf(member, members), { lease, phase: state.lifecycle.phase, takeover: explain.takeover.find(one => one.name === member.name), reached: reached[member.name] && !seen.confirmed.includes(member.name) ? undefined : reached[member.name], silent: isSilent(member, seen) }));
   if (!members.some(isLeader)) columns[0].push(el('div.node.nobody', { 'data-key': ' nobody' }, el('strong', null, 'No primary'), el('p', null, explain.now.kind === 'NoQuorum' ? 'The Raft group has no quorum.' : nobody[state.lifecycle.phase] ?? state.lifecycle.phase)));
   for (const [name, peer] of Object.entries(state.peers))
     if (peer.kind === 'witness') columns[0].push(el('div.node.witness', { 'data-key': name }, el('strong', null, name), el('p', null, 'witness: votes, has no data')));
