@@ -27,6 +27,15 @@ public sealed class Terminal(TextReader input, TextWriter output, TextWriter err
     /// <summary>Errors and warnings.</summary>
     public TextWriter Error { get; } = error;
 
+    /// <summary>Whether the program was called as <c>patronictl</c>.</summary>
+    public bool IsPatronictl { get; set; }
+
+    /// <summary>Whether a script may parse the output as Patroni's.</summary>
+    public bool PrintsAsPatroni => IsPatronictl && !interactive;
+
+    /// <summary>Text that Patroni does not print.</summary>
+    public TextWriter Notes => PrintsAsPatroni ? Error : Output;
+
     /// <summary>A human sees the output as it is written.</summary>
     public bool IsInteractive => interactive;
 

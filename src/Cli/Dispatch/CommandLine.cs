@@ -24,6 +24,7 @@ public static class CommandLine
     /// <summary>Parses and runs; returns the exit code: 0 done, 1 failed, 2 wrong arguments.</summary>
     public static async Task<int> RunAsync(string[] args, Terminal terminal, string program)
     {
+        terminal.IsPatronictl = program != ProgramName.Product;
         // A word that begins with @ is what it is, and no file with further words.
         var parsed = Build(terminal, program).Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
         if (parsed.Errors.Count > 0 && parsed.Action is not ClickHelp)

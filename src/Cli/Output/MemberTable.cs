@@ -41,8 +41,12 @@ public static class MemberTable
     /// <param name="extended">Every column, also empty ones.</param>
     /// <param name="colors">Whether the reader sees colors.</param>
     /// <param name="site">Only members of this site; null for all.</param>
-    public static string Render(ClusterView view, MemberFormat format, bool extended, bool colors = false, string? site = null)
+    /// <param name="notes">If given, gets everything that Patroni does not print. JSON and YAML keep their keys.</param>
+    public static string Render(
+        ClusterView view, MemberFormat format, bool extended, bool colors = false, string? site = null, TextWriter? notes = null)
     {
+        if (format is MemberFormat.Json or MemberFormat.Yaml) notes = null;
+        notes?.Write(Notes(view) + Operation(view));
         var sites = view.All.Select(Site).Distinct().ToList();
         var members = format == MemberFormat.Topology ? Topology.Order(view.All) : [.. view.All.Select(m => (m.Name, m))];
         members = site is null ? members : [.. members.Where(m => Site(m.Member) == site)];
@@ -55,6 +59,7 @@ public static class MemberTable
         var drawn = format is MemberFormat.Pretty or MemberFormat.Topology;
         if (!drawn && view.All.Any(m => Note(m).Length > 0)) columns = [.. columns, "Note"];
         if (!drawn && view.All.Any(static m => Codes(m).Length > 0)) columns = [.. columns, "Problems"];
+        if (notes is not null) columns = [.. columns.Except(["VIP", "Voter", "Note", "Problems"])];
         var withPort = WithPort(view);
         var rows = members.Select(m => columns.Select(c => Cell(view, m.Member, m.Name, c, format, withPort)).ToArray()).ToList();
         return format switch
@@ -63,11 +68,18 @@ public static class MemberTable
             MemberFormat.Yaml => YamlText.Block(Objects(columns, rows)) + "\n",
             MemberFormat.Tsv =>
                 string.Concat(rows.Select(r => r.Select(v => Text(v, format)).ToArray()).Prepend(columns).Select(r => string.Join('\t', r) + "\n")),
-            _ => Framed(view, columns, rows, format, colors) + Notes(view) + ServiceInfo(view.Document)
-                + (view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n"
-                    : view.Document.Raft?.Upgrade is { } open ? $" Note: {open.NextStep}\n" : ""),
+            _ => Framed(view, columns, rows, format, colors)
+                + (notes is null ? Notes(view) + ServiceInfo(view.Document) + Operation(view) : ServiceInfo(view.Document)),
         };
     }
+
+    /// <summary>The text for a terminal's standard output.</summary>
+    public static string Render(ClusterView view, Terminal terminal, MemberFormat format, bool extended = false, string? site = null) =>
+        Render(view, format, extended, terminal.HasColors, site, terminal.PrintsAsPatroni ? terminal.Error : null);
+
+    private static string Operation(ClusterView view) =>
+        view.Document.Raft?.Operation is { } running ? $" {OperationText.Title(running)}: {OperationText.Progress(running)}\n"
+        : view.Document.Raft?.Upgrade is { } open ? $" Note: {open.NextStep}\n" : "";
 
     private static string Framed(ClusterView view, string[] columns, List<SettingValue[]> rows, MemberFormat format, bool colors) => PrettyTable.Draw(
         $" {(view.All.Select(Site).Distinct().ToList() is [{ Length: > 0 } site] ? $"Site: {site}, " : "")}Cluster: {view.Scope} ({view.SystemIdentifier}) ",

@@ -25,7 +25,7 @@ internal static class ArchiveVerb
                 terminal.Error.WriteLine($"Warning: {leader.Name}: {failing.Message}");
             if (!hasGaps || !parsed.GetValue(dismiss))
             {
-                terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and feature level 8."
+                terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and version 0.4.0 on all members."
                     : !hasGaps ? "No gap is recorded."
                     : "A recovery from an older backup may end at the gap. 'patroni-raft list' shows the errors of archive_command.\n"
                         + "If the archive has an incomplete copy of a file, remove that copy. If only a stopped member has the files, start it.\n"

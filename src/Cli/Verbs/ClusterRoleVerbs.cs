@@ -114,7 +114,7 @@ internal static class ClusterRoleVerbs
             if (shown != 0 && Stopwatch.GetElapsedTime(shown) < TimeSpan.FromSeconds(1)) return;
             shown = Stopwatch.GetTimestamp();
             bool explains = wish.Token is not null || Stopwatch.GetElapsedTime(began) > TimeSpan.FromSeconds(5);
-            if (explains && now.WaitingFor is { } reason && reason != told) terminal.Output.WriteLine($"Waiting: for {told = reason}");
+            if (explains && now.WaitingFor is { } reason && reason != told) terminal.Notes.WriteLine($"Waiting: for {told = reason}");
             await wish.ShowProgressAsync(cluster, view.Leader!.Name, terminal, cancellation);
         }
 

@@ -33,7 +33,7 @@ internal static class ClusterVerb
     public static string Timestamp() => DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss.fffff", CultureInfo.InvariantCulture);
 
     public static void PrintMembers(ClusterView view, Terminal terminal) =>
-        terminal.Output.Write(MemberTable.Render(view, MemberFormat.Pretty, false, terminal.HasColors));
+        terminal.Output.Write(MemberTable.Render(view, terminal, MemberFormat.Pretty));
 
     /// <summary>Opens the cluster, reads it, and refuses another cluster's name.</summary>
     public static async Task<(ClusterClient Cluster, ClusterView View)> OpenAsync(ClientOptionSet client, ParseResult parsed, string? name,

@@ -76,7 +76,7 @@ internal static class EditConfigVerb
                 var overridden = await IneffectiveChanges.FindAsync(cluster.Api, view, before, after, stop);
                 foreach (var notice in notices.Concat(told.Except(notices.Select(SettingNotices.ForHeader))).Concat(overridden))
                 {
-                    terminal.Output.WriteLine($"Note: {notice}");
+                    terminal.Notes.WriteLine($"Note: {notice}");
                 }
             }
 

@@ -63,7 +63,7 @@ internal static class ListVerbs
 
                 foreach (var warning in view.Warnings.Where(warned.Add)) terminal.Error.WriteLine("Warning: " + warning);
                 return (timestamp(parsed) ? DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss\n", CultureInfo.InvariantCulture) : "")
-                    + MemberTable.Render(view, format(parsed), extended(parsed), terminal.HasColors, site(parsed));
+                    + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed));
             }
         });
         return command;

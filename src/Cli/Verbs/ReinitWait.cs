@@ -82,7 +82,7 @@ internal sealed partial class ReinitWait
                 await LookAsync(cancellation);
                 foreach (var line in News())
                 {
-                    terminal.Output.WriteLine(line);
+                    terminal.Notes.WriteLine(line);
                 }
             }
             while (waiting.TrueForAll(c => !c.IsDone));

@@ -20,7 +20,7 @@ internal static class RemoveVerb
         {
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
-            terminal.Output.Write(MemberTable.Render(view, ListVerbs.FormatOf(parsed.GetValue(format)), false, terminal.HasColors));
+            terminal.Output.Write(MemberTable.Render(view, terminal, ListVerbs.FormatOf(parsed.GetValue(format))));
             Confirm(view, terminal);
             var answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/cluster", new RemoveClusterRequest(view.Scope), stop);
             if (!answer.IsSuccess)

@@ -125,7 +125,7 @@ internal static class SwitchoverVerbs
         SituationInfo? now = (await cluster.Api.GetAsync("/explain?limit=0", cancellation)).As<ExplainResponse>()?.Now;
         if (now?.NextSteps?.FirstOrDefault(step => step.Member == wish.Candidate) is { Loss.Length: > 0 } chosen)
         {
-            terminal.Output.WriteLine($"This failover will {chosen.Purpose}: {chosen.Loss}.");
+            terminal.Notes.WriteLine($"This failover will {chosen.Purpose}: {chosen.Loss}.");
         }
     }
 
@@ -139,7 +139,7 @@ internal static class SwitchoverVerbs
         }
 
         var holder = promise.Holder;
-        terminal.Output.WriteLine(
+        terminal.Notes.WriteLine(
             $"Failsafe mode: {holder} may still be running as primary without a quorum. "
                 + $"The failover waits {promise.SecondsLeft} s for the failsafe acknowledgement of "
                 + $"{wish.Candidate} to expire. {holder} will be fenced before then. "
