@@ -55,7 +55,8 @@ public sealed partial class ActionExecutor
         if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
             + "the data directory");
         if (AddressOf(context.State, source) is not { } address) return new($"{source} has not reported its PostgreSQL address");
-        if (action.OverData is not null && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
+        if (action.OverData is not null && await WhyNotReplacedByAsync(source, action.BaseBackupOnly, context, cancellation) is { } missing)
+            return new(missing);
         if (action.OverData is { } permit) await SaveDiscardedWalAsync(permit, source, proof, context, cancellation);
         CloneResult result = await ClonerOf(instance.Settings).RunAsync(
             new(new(source, address, null) { IsReplica = action.FromReplica }, proof, action.OverData,
@@ -147,7 +148,7 @@ public sealed partial class ActionExecutor
     };
 
     /// <summary>Nothing is replaced before who replaces it answered, and is of this cluster; null when it is so.</summary>
-    private async Task<string?> WhyNotReplacedByAsync(NodeName source, ActionContext context, CancellationToken cancellation)
+    private async Task<string?> WhyNotReplacedByAsync(NodeName source, bool baseBackupOnly, ActionContext context, CancellationToken cancellation)
     {
         (PostgresAddress? address, string? unknown) = await FindAsync(source, context, cancellation);
         if (address is null) return unknown;
@@ -155,7 +156,7 @@ public sealed partial class ActionExecutor
         return system is null ? $"cannot connect to {source} ({error})"
             : system != context.State.SystemIdentifier ? $"{source} belongs to a different cluster: its system identifier "
                 + $"is {system}, but this cluster's is {context.State.SystemIdentifier}"
-            : null;
+            : await ClonerOf(instance.Settings).WhyNotAsync(address, baseBackupOnly, cancellation);
     }
 
     /// <summary>An operator who asks for a re-clone has decided against the data already.</summary>
@@ -167,7 +168,7 @@ public sealed partial class ActionExecutor
 
     private async Task<ActionOutcome> RemoveDataAsync(RemoveDataAction action, ActionContext context, CancellationToken cancellation)
     {
-        if (action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, context, cancellation) is { } missing) return new(missing);
+        if (action.ReplacedBy is { } source && await WhyNotReplacedByAsync(source, false, context, cancellation) is { } missing) return new(missing);
         if (instance.Controller.VerifyStopped() is not { } proof) return new("PostgreSQL processes are still running in "
             + "the data directory");
         // WAL must not be reported as discarded while the directory has to stay.

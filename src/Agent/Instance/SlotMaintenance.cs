@@ -15,7 +15,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     private const long FirstPauseMs = 1000;
     private const int MostFailures = 4;
     private int busy, failures;
-    private long pausedUntilMs, endedMs;
+    private long pausedUntilMs, endedMs, lastServerStart;
     private volatile string lastingProblem = "";
 
     /// <summary>What has failed in at least two runs in a row; empty when nothing has.</summary>
@@ -33,12 +33,14 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     /// <summary>Begins what there is to do, if nothing of it is under way.</summary>
     /// <param name="plan">The plan.</param>
     /// <param name="lookedMs">When the look at PostgreSQL began that it was made from, CLOCK_BOOTTIME milliseconds.</param>
-    public void Maintain(ImmutableArray<SlotDuty> plan, long lookedMs)
+    /// <param name="serverStart">When PostgreSQL started. A restart can remove the cause of a failure, so it ends the pause between attempts.</param>
+    public void Maintain(ImmutableArray<SlotDuty> plan, long lookedMs, long serverStart = 0)
     {
         ImmutableArray<SlotDuty> duties = plan.RemoveAll(
             duty => duty.Step == SlotStep.Keep || KeepsFeeds != duty is { Step: SlotStep.Create or SlotStep.Advance or SlotStep.Mark, Feed: not null });
         if (duties.IsEmpty) lastingProblem = "";
         if (duties.IsEmpty || Interlocked.Exchange(ref busy, 1) == 1) return;
+        if (serverStart != lastServerStart) (lastServerStart, failures, pausedUntilMs) = (serverStart, 0, 0);
         // What a run did is seen only by a look that began after it.
         if (lookedMs <= endedMs || BootClock.NowMs < pausedUntilMs) Volatile.Write(ref busy, 0);
         else _ = Task.Run(() => RunAsync(duties));

@@ -116,6 +116,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             : (null, null);
         if (problem is not null) return new(false, problem);
         if (!await Voter.Cluster.CatchUpAsync(CatchUpLimit, cancellation)) return new(false, ReadinessDecisions.WhyNotCurrent);
+        await AwaitConfigurationAsync(cancellation);
         parts.Actions.RereadData(parts.Looks.Latest);
         if (parts.Requests.AskRestart(timeout, restored) is not { } pending) return InProgress(ActionKind.Restart);
         Voter.Mailbox.Wake();
@@ -211,6 +212,16 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         {
             Stored = user?.Password is null ? null : await StoredPasswords.ReadAsync(settings, user, cancellation),
         };
+    }
+
+    /// <summary>A restart must use every change of the configuration that was acknowledged before the request, also by another node.</summary>
+    private async Task AwaitConfigurationAsync(CancellationToken cancellation)
+    {
+        long endMs = BootClock.NowMs + (long)CatchUpLimit.TotalMilliseconds;
+        // Without a quorum nothing has changed, and a replica can still be restarted.
+        await Voter.Raft.ReadBarrierAsync(CatchUpLimit / 2, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        long version = Voter.Cluster.Current.State.Config.Version;
+        while (driver.State.Configuration.Taken.Version < version && BootClock.NowMs < endMs) await Task.Delay(20, cancellation);
     }
 
     /// <summary>Whether the next turn will doubt the lease, see <see cref="ClockWatch"/>.</summary>

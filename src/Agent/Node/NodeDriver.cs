@@ -226,8 +226,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
                 parts.Watchdog.Turn(parts.Fencing.IsArmed, State.Lease.Keeper.Held, view.State.Settings);
                 break;
             case MaintainSlots slots:
-                parts.Slots.Maintain(slots.Plan, view.Observed.Postgres.LookedMs);
-                parts.Feeds.Maintain(slots.Plan, view.Observed.Postgres.LookedMs);
+                parts.Slots.Maintain(slots.Plan, view.Observed.Postgres.LookedMs, view.Observed.Postgres.PostmasterStartUnixUs);
+                parts.Feeds.Maintain(slots.Plan, view.Observed.Postgres.LookedMs, view.Observed.Postgres.PostmasterStartUnixUs);
                 break;
             case AskForHorizons order:
                 parts.Horizons.Ask(order, view.State, view.NowMs);

@@ -17,4 +17,14 @@ internal static class DataFiles
             foreach ((string, FileSystemInfo) found in Walk(inner, path + "/")) yield return found;
         }
     }
+
+    /// <summary>
+    /// Removes the sockets and named pipes that a crash has left. pg_rewind does not see such a file here, and then fails when it creates
+    /// the file that stands for the source's socket.
+    /// </summary>
+    internal static void RemoveSockets(string dataDir)
+    {
+        foreach ((_, FileSystemInfo entry) in Walk(dataDir).Where(static file => file.Entry is FileInfo { LinkTarget: null }).ToList())
+            if (RegularFile.SizeOf(entry.FullName) is null) entry.Delete();
+    }
 }

@@ -143,6 +143,12 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     internal static Incarnation CompleteCopy(PostgresSettings settings, FollowMark? mark)
     {
         PromotionMarkFile.Remove(settings.DataDir);
+        foreach (string directory in settings.UnixSocketDirectories.Append(".").Select(path => Path.GetFullPath(path, settings.DataDir)))
+        {
+            // The source's socket and its lock file were copied, and would keep this server from starting.
+            if ((directory + "/").StartsWith(settings.DataDir + "/", StringComparison.Ordinal) && Directory.Exists(directory))
+                Array.ForEach(Directory.GetFiles(directory, ".s.PGSQL.*"), File.Delete);
+        }
         SignalFiles.Prepare(settings.DataDir, LaunchMode.Standby);
         FreshCopy.Mark(settings.DataDir);
         Incarnation incarnation = DataIncarnation.Draw(settings.DataDir, settings.Name);

@@ -129,6 +129,14 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
             ? "no running member is available to clone from, and no create_replica_methods entry has no_leader" : string.Join("; ", failures));
     }
 
+    /// <summary>Why a clone from this source is certain to fail, or null. A custom method cannot be judged.</summary>
+    public async Task<string?> WhyNotAsync(PostgresAddress source, bool baseBackupOnly, CancellationToken cancellation) =>
+        baseBackupOnly || settings.CreateReplicaMethods.All(static method => method.IsBaseBackup)
+            ? await RewindChecks.WhyNoCloneAsync(source, settings,
+                settings.CreateReplicaMethods.Any(static method => method.Options.Any(static option => option.Name == "tablespace-mapping")),
+                Stalled, cancellation)
+            : null;
+
     /// <summary>For each method anew, because the role's password may have changed while the previous method ran.</summary>
     private async Task WritePassFileAsync(string passFile, PostgresAddress source, CancellationToken cancellation)
     {

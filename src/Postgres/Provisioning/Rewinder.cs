@@ -172,6 +172,7 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             if (recovered is null) return error;
             control = recovered;
         }
+        DataFiles.RemoveSockets(settings.DataDir);
         RewindFingerprint before = RewindFingerprint.Take(settings.DataDir, new LocalTimelines(settings.DataDir, control).SegmentsForRewind(history));
         (work with { StartedAt = DateTimeOffset.UtcNow, Before = before, SourceTimeline = history.Timeline }).Write(settings.StateDirectory);
         return null;

@@ -1,6 +1,7 @@
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.Memory;
 
@@ -19,6 +20,9 @@ public sealed record ActionMemory
     public ActionAttempts Attempts { get; init; } = ActionAttempts.None;
     /// <summary>How the data came here in this life of the agent.</summary>
     public DataOrigin Origin { get; init; }
+
+    /// <summary>The incarnation that the agent's last clone produced, or null until a look has shown it.</summary>
+    public Incarnation? Cloned { get; init; }
     /// <summary>Whether a promotion was ordered since nothing was left of the instance the last time.</summary>
     public bool PromotionOrdered { get; init; }
     /// <summary>How long the start under way may take when its request said so, in milliseconds.</summary>
@@ -44,6 +48,7 @@ public sealed record ActionMemory
         RestoreFailedMs = !ended.Succeeded && ended.Reason.Contains("could not restore file", StringComparison.Ordinal) ? ended.EndedMs : RestoreFailedMs,
         ServerChangedMs = ended.Kind == ActionKind.Follow ? ServerChangedMs : ended.EndedMs,
         Attempts = Attempts.Observe(ended),
+        Cloned = ended.Kind == ActionKind.Clone ? null : Cloned,
         Origin = !ended.Succeeded ? Origin : ended.Kind switch
         {
             ActionKind.Initialize => DataOrigin.Initialized,
@@ -54,9 +59,17 @@ public sealed record ActionMemory
         },
     };
 
+    /// <summary>A delta restore replaces the data in place, so the log may still hold the WAL position of the former data.</summary>
+    internal bool HasReplacedData(NodeObservation world) => world.Data is PresentData data && data.Incarnation == ClonedIn(world)
+        && world.State.Members.GetValueOrDefault(world.Self)?.HighWater?.Incarnation != data.Incarnation;
+
+    private Incarnation? ClonedIn(NodeObservation world) =>
+        Cloned ?? (Last is { Kind: ActionKind.Clone, Succeeded: true } && !world.IsBusy ? (world.Data as PresentData)?.Incarnation : null);
+
     internal ActionMemory Observe(NodeObservation world, ArmingChange arming) => this with
     {
         PromotionOrdered = PromotionOrdered && arming != ArmingChange.Disarm,
+        Cloned = ClonedIn(world),
         HasServedSince = HasServedSince || (world.Server is PrimaryServer && world.Postgres.LookedMs > Last?.EndedMs),
         StartTimeoutMs = !world.IsBusy && world.Server is PrimaryServer or StandbyServer or ServerRefusing ? null : StartTimeoutMs,
     };

@@ -59,7 +59,8 @@ public sealed partial class NodeCore(NodeName self, ulong proposer, NodeMemory s
         LeaseKeeper lease = Prove(known, world);
         HeldLease? held = lease.Held;
         (ArmingChange arming, ManagedMark mark) = world.IsBusy ? default : Judge(known, held, world, server);
-        WalPosition? missing = RevertRules.Missing(world) ?? RevertRules.StillMissing(world, known.Replication.Reverted);
+        WalPosition? missing = known.Actions.HasReplacedData(world) ? null
+            : RevertRules.Missing(world) ?? RevertRules.StillMissing(world, known.Replication.Reverted);
         state = known = MemoryUpdate.Of(known, world, server, lease, arming, missing);
 
         (RequestObservation request, MemberTask? requestedBy) = known.Task?.Ask(world) ?? (world.Request, null);
