@@ -28,6 +28,9 @@ public sealed class RollingUpgradeTests
             await AllAtLevelAsync(cluster, releasedLevel);
             string epoch = await cluster.EpochAsync();
             int[] postmasters = [.. cluster.DataNodes.Select(static node => node.PostmasterId())];
+            await cluster.ReadyAsync();
+            Printed scheduled = await cluster.CommandAsync("restart", TestCluster.Scope, "--rolling", "--scheduled", "2099-01-01T03:00:00+00:00", "--force");
+            Assert.True(scheduled.ExitCode == 0, scheduled.ToString());
             await using Writer writer = await Writer.StartAsync(cluster);
 
             foreach (TestNode node in (TestNode[])[cluster["witness1"], replica, primary])
@@ -43,10 +46,37 @@ public sealed class RollingUpgradeTests
             Assert.Equal(epoch, await cluster.EpochAsync());
             Assert.Equal(postmasters, cluster.DataNodes.Select(static node => node.PostmasterId()));
 
+            JsonNode operation = Assert.Single((await primary.GetAsync("/operations")).Json!["operations"]!.AsArray())!;
+            Assert.Equal("running", (string?)operation["status"]);
+            Assert.Equal(0, (await cluster.CommandAsync("operation", "cancel", $"{operation["id"]}")).ExitCode);
+
             // The new agents stop and promote PostgreSQL through the guards of the release.
             await cluster.SwitchOverAsync();
             await writer.MoreAsync(50);
             await cluster.VerifyAsync(writer);
+        });
+    }
+
+    [ReleaseFact]
+    public async Task Major_upgrade_of_the_release_is_finished_by_the_current_agents()
+    {
+        await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm with { Ttl = 180 }, 15, 17, "pgdata");
+        foreach (TestNode node in cluster.Nodes) node.Executable = [Released!];
+        await cluster.FormAndRunAsync(async () =>
+        {
+            await cluster.Nodes[0].SqlAsync("CREATE TABLE kept AS SELECT generate_series(1, 1000)");
+            await cluster.UpgradeAsync(0, "--to", "17", "--reserve", "node3");
+            foreach (TestNode node in cluster.Nodes.Reverse())
+            {
+                node.KillAgent();
+                node.Executable = Product.Executable;
+                node.Start();
+                await Wait.UntilAsync($"the new agent of {node.Name}", () => node.PassesAsync("/liveness"));
+            }
+            await AllAtLevelAsync(cluster, FeatureLevels.SupportedFeatureLevel);
+            await cluster.UpgradeAsync(0, "finish");
+            await cluster.AllRunAsync(17);
+            foreach (TestNode node in cluster.Nodes) Assert.Equal(1000L, await node.SqlAsync("SELECT count(*) FROM kept"));
         });
     }
 

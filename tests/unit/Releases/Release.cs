@@ -35,6 +35,9 @@ internal sealed class Release : IDisposable
     public static TheoryData<string> Commits => [.. Directory.EnumerateDirectories(Recordings)
         .Select(static directory => Path.GetFileName(directory)).Where(static name => name.All(char.IsAsciiHexDigit))];
 
+    public static TheoryData<string> Stages => [.. Directory.EnumerateFiles(Recordings, "main.yml", SearchOption.AllDirectories)
+        .Select(static file => Path.GetRelativePath(Recordings, Path.GetDirectoryName(file)!))];
+
     /// <summary>The responses of the release to <c>GET /state</c>, in the order of the scenario.</summary>
     public JsonNode[] ReportedStates => [.. Response("states").AsArray().Select(static state => state!)];
 

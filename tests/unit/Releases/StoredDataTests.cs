@@ -27,6 +27,8 @@ public sealed class StoredDataTests
 
     public static TheoryData<string> Commits => Release.Commits;
 
+    public static TheoryData<string> Stages => Release.Stages;
+
     [Theory]
     [MemberData(nameof(Commits))]
     public async Task Raft_directory_has_the_reported_identity_and_voters(string commit)
@@ -138,6 +140,23 @@ public sealed class StoredDataTests
                     break;
             }
         }
+    }
+
+    [Theory]
+    [MemberData(nameof(Stages))]
+    public async Task Node_made_by_init_opens_in_the_middle_of_an_operation(string stage)
+    {
+        using var release = new Release(stage);
+        JsonNode reported = release.Response("state");
+        ClusterState state = (await release.ReplayAsync("raft")).States[(long)reported["revision"]!];
+        Assert.Empty(Differences(reported, await ServedAsync(state, "/state"), "state"));
+        Assert.Empty(Differences(release.Response("operations")["operations"], (await ServedAsync(state, "/operations"))["operations"], "operations"));
+        bool isUpgraded = stage.EndsWith("upgrade", StringComparison.Ordinal);
+        Assert.Equal((isUpgraded, !isUpgraded), (state.Upgrade is not null, state.Operation is not null));
+
+        ConfigurationResult loaded = ConfigurationLoader.Load(new() { Path = release["main.yml"], Overrides = [$"raft.data_dir={release["raft"]}"] });
+        Assert.Empty(loaded.Problems.Concat(loaded.Warnings));
+        Assert.Equal(isUpgraded ? "new" : "old", Path.GetFileName(loaded.Configuration!.Postgresql!.BinDirectory));
     }
 
     private static async Task<JsonNode> ServedAsync(ClusterState state, string path)
