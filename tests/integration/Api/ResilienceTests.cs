@@ -186,7 +186,7 @@ public sealed class ResilienceTests(ApiCluster api, ITestOutputHelper output)
         }
         times.Sort();
         output.WriteLine($"{when}: p50 {times[times.Count / 2]:0.0} ms, max {times[^1]:0.0} ms of {times.Count}; the machine stood still for {pause:0} ms");
-        Assert.True(times[times.Count / 2] < 100, $"{when}: half of the answers took more than {times[times.Count / 2]} ms");
-        Assert.True(times[^1] - pause < 2000, $"{when}: the slowest answer took {times[^1]} ms, and the machine stood still for {pause} ms");
+        SpeedLimit.Check($"The median answer {when}", times[times.Count / 2], 100);
+        SpeedLimit.Check($"The slowest answer {when}", times[^1] - pause, 2000);
     }
 }

@@ -54,12 +54,23 @@ public sealed class SwitchoverTests(SharedCluster shared)
     });
 
     [Fact]
-    public Task A_scheduled_switchover_survives_the_death_of_all_agents_and_fires_on_time() => Scheduled(20, cluster =>
+    public async Task A_scheduled_switchover_survives_the_death_of_all_agents_and_fires_on_time()
     {
-        foreach (TestNode node in cluster.Nodes) node.KillAgent();
-        foreach (TestNode node in cluster.Nodes) node.Start();
-        return Task.CompletedTask;
-    });
+        // The lease must outlast the start of all agents, however slow that is. Otherwise a failover replaces the switchover.
+        int ttl = 0;
+        await shared.RunAsync(async cluster =>
+        {
+            ttl = (int)(await (await cluster.PrimaryAsync()).GetAsync("/config")).Json!["ttl"]!;
+            await cluster.SetTtlAsync(300);
+        });
+        await Scheduled(20, cluster =>
+        {
+            foreach (TestNode node in cluster.Nodes) node.KillAgent();
+            foreach (TestNode node in cluster.Nodes) node.Start();
+            return Task.CompletedTask;
+        });
+        await shared.RunAsync(cluster => cluster.SetTtlAsync(ttl));
+    }
 
     [Fact]
     public Task A_scheduled_switchover_survives_changes_of_the_Raft_leader_and_fires_on_time() => Scheduled(8, async cluster =>

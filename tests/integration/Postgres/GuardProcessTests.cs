@@ -202,8 +202,9 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
             report = await Wait.ForAsync("the guard's report", () => Task.FromResult(guarded.Keeper.Fenced is { } told && told.Epoch == epoch ? told : null));
             output.WriteLine($"{report.Killed} processes signalled within {report.SignalledMs} ms, none left after {report.ElapsedMs} ms");
         }
-        while (report.SignalledMs > LeaseTimings.KillBudgetMs && ++round < Rounds);
-        Assert.InRange(report.SignalledMs, 0, LeaseTimings.KillBudgetMs);
+        while (SpeedLimit.IsEnforced && report.SignalledMs > LeaseTimings.KillBudgetMs && ++round < Rounds);
+        Assert.NotEqual(0, report.Killed);
+        SpeedLimit.Check("The fence", report.SignalledMs, LeaseTimings.KillBudgetMs);
     }
 
     /// <summary>The soft limit alone: an ordinary user may raise it again.</summary>

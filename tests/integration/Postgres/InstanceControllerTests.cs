@@ -123,7 +123,7 @@ public sealed class InstanceControllerTests(ITestOutputHelper output)
             if (notice < best) best = notice;
         }
         output.WriteLine($"exit noticed after {best.TotalMilliseconds:F2} ms");
-        Assert.True(best < TimeSpan.FromMilliseconds(100), best.ToString());
+        SpeedLimit.Check("Noticing the exit", best.TotalMilliseconds, 100);
     }
 
     [Fact]
@@ -142,8 +142,8 @@ public sealed class InstanceControllerTests(ITestOutputHelper output)
                 $"fence of {report.Killed} processes: all signalled after {report.Signalled.TotalMilliseconds:F1} ms, none left after "
                     + $"{report.Elapsed.TotalMilliseconds:F1} ms");
         }
-        while (report.Signalled >= TimeSpan.FromMilliseconds(250) && ++round < 5);
-        Assert.True(report.Signalled < TimeSpan.FromMilliseconds(250), $"{report.Signalled.TotalMilliseconds} ms");
+        while (SpeedLimit.IsEnforced && report.Signalled >= TimeSpan.FromMilliseconds(250) && ++round < 5);
+        SpeedLimit.Check("The fence", report.Signalled.TotalMilliseconds, 250);
     }
 
     private static async Task<FenceReport> FenceBusyAsync(TestInstance instance, int backends)
@@ -228,7 +228,7 @@ public sealed class InstanceControllerTests(ITestOutputHelper output)
             Assert.IsType<StatusResult.Unresponsive>(await instance.Reader.ReadAsync(TimeSpan.FromMilliseconds(200)));
             if (Stopwatch.GetElapsedTime(begin) is var taken && taken < best) best = taken;
         }
-        Assert.True(best < TimeSpan.FromSeconds(1), best.ToString());
+        SpeedLimit.Check("The best round", best.TotalMilliseconds, 1000);
         foreach (InstanceProcess process in instance.Controller.Scan().All) Libc.Kill(process.Pid, Libc.SigCont);
         await instance.UntilAsync(_ => true);
         await instance.StopAsync();

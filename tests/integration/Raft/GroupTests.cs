@@ -90,7 +90,7 @@ public sealed class GroupTests
             best = Math.Min(best, watch.ElapsedMilliseconds);
         }
 
-        Assert.True(best < Proposals * HeartbeatMs / 4, $"{best} ms for {Proposals} proposals");
+        SpeedLimit.Check($"{Proposals} proposals", best, Proposals * HeartbeatMs / 4);
     }
 
     [Theory]

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Tests.Shared;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Cli;
@@ -46,7 +47,7 @@ public sealed class ApiClientTests : IAsyncLifetime, IDisposable
             Assert.Equal(200, (await fresh.GetAsync("/cluster", default)).Status);
             if (watch.Elapsed < best) best = watch.Elapsed;
         }
-        Assert.True(best < TimeSpan.FromSeconds(4), $"took {best}");
+        SpeedLimit.Check("The read", best.TotalMilliseconds, 4000);
         using var client = Client(Hung, Dead, new Uri(api.Url));
         await client.GetAsync("/cluster", default);
 
