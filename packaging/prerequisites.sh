@@ -59,6 +59,27 @@ require_dotnet() {
   export DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK=1 MSBUILDDISABLENODEREUSE=1 UseSharedCompilation=false
 }
 
+# show_progress PID WHAT [LOG]: waits for a process to end, and prints a line every 20 s. LOG lists the finished tests.
+show_progress() {
+  local began=$SECONDS shown=$SECONDS
+  while kill -0 "$1" 2>/dev/null; do
+    sleep 0.2
+    [ $((SECONDS - shown)) -ge 20 ] || continue
+    shown=$SECONDS
+    say "  $2: $((SECONDS - began)) s${3:+, $(grep -caE '^  (Passed|Failed) |^ok  ' "$3") tests finished}"
+  done
+}
+
+# compile DIRECTORY ARGUMENT...: runs dotnet build. One compiler process serves all projects, because each new process must
+# first compile its own code. That process is private to the run that owns DIRECTORY, and its socket is DIRECTORY.compiler.
+compile() {
+  local run=$1 status=0; shift
+  PATRONI_RAFT_COMPILER=$run UseSharedCompilation=true SharedCompilationId=${run##*/}.compiler DOTNET_TieredPGO=0 \
+    nice -n "${niceness:-0}" dotnet build "$@" -c Release -v quiet --nologo -clp:NoSummary 9<&- || status=$?
+  kill_processes_of "PATRONI_RAFT_COMPILER=$run" "$run/none"
+  return "$status"
+}
+
 # NativeAOT links with the C compiler's driver.
 has_linker() { command -v gcc >/dev/null || command -v clang >/dev/null; }
 require_linker() { has_linker || require_package "a linker for the native binary" gcc zlib1g-dev; }
