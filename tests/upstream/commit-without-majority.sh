@@ -1,19 +1,21 @@
 #!/usr/bin/env bash
 # Five members of DotNext.Net.Cluster in one process, with the library's own consensus, log and snapshots; only the way from one member to another is the script's. One member was away
 # and gets a snapshot, two others are slow to answer. A good engineer guesses: an entry is committed when a majority of all members holds it, here three of five.
-# What happens in DotNext.Net.Cluster 6.12.0: the leader commits an entry that two of five hold. It waits for the first three members that confirm anything of its term (itself, one that
+# What happens in DotNext.Net.Cluster: the leader commits an entry that two of five hold. It waits for the first three members that confirm anything of its term (itself, one that
 # has entry 10, and one that has the snapshot of entry 8), and commits the middle of their three indices: 10. The other three members then elect a leader and commit another entry 10.
 # Exits with 0 as long as the library behaves so, with 1 when it does not any more. Needs the .NET 10 SDK; works as root or as an ordinary user.
 set -euo pipefail
+# The version that the product uses, unless DOTNEXT_VERSION names another.
+version=${DOTNEXT_VERSION:-$(sed -n 's/.*"DotNext.Net.Cluster" Version="\[\(.*\)\]".*/\1/p' "$(dirname "$0")/../../Directory.Packages.props")}
 work=$(mktemp -d /tmp/commit.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 
-cat >commit.csproj <<'END'
+cat >commit.csproj <<END
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup><OutputType>Exe</OutputType><TargetFramework>net10.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings><Nullable>enable</Nullable></PropertyGroup>
-  <ItemGroup><PackageReference Include="DotNext.Net.Cluster" Version="[6.12.0]" /></ItemGroup>
+  <ItemGroup><PackageReference Include="DotNext.Net.Cluster" Version="[$version]" /></ItemGroup>
 </Project>
 END
 cat >Program.cs <<'END'

@@ -24,7 +24,7 @@ internal static class NodeFile
         ("raft", "The Raft group. All nodes share the password, which encrypts their traffic.\n"
             + "A node with an empty data_dir asks the nodes under 'join' to add it, and never starts a new cluster.\n"
             + "Never copy data_dir to another node, and never restore it from a backup."),
-        ("bootstrap", "Used only when the cluster was created. Make changes, also to pg_hba, with 'patroni-raft edit-config'."),
+        ("bootstrap", "Used to create the cluster, and by 'restore'. Change the settings below dcs, also pg_hba, with 'patroni-raft edit-config'."),
         ("postgresql", "The PostgreSQL of this node. The agent starts it, and writes its configuration files."),
     ];
 
@@ -61,7 +61,8 @@ internal static class NodeFile
         document = document.Merge(shared);
 
         var text = new StringBuilder("# Configuration of a patroni-raft node. This file contains passwords.\n"
-            + "# After a change, run 'patroni-raft --validate-config FILE' and 'patroni-raft reload'. See docs/configuration.md.\n");
+            + "# After a change, run 'patroni-raft --validate-config FILE' and then\n"
+            + $"# 'patroni-raft reload {SettingReader.Text(document["scope"])} {SettingReader.Text(document["name"])} --force'. See docs/configuration.md.\n");
         foreach (SettingEntry entry in document.Entries.OrderBy(static entry => (uint)Array.FindIndex(Sections, known => known.Section == entry.Key)))
         {
             string comment = Array.Find(Sections, known => known.Section == entry.Key).Comment ?? "Copied from another node.";
