@@ -31,6 +31,12 @@ internal sealed partial class BenchRun
                 measurements.Add(system, Figure.QuorumHostCrash, await Scenarios.LateHostCrashAsync(cluster, Timing.PatroniUsual, phase)), cancellation);
         }
 
+        if (options.Wants(system, Figure.CutOffAsynchronous))
+        {
+            await ClusterAsync(system, Figure.CutOffAsynchronous, new(Timing.PatroniLowest) { IsApart = true }, async cluster =>
+                measurements.Add(system, Figure.CutOffAsynchronous, await Scenarios.CutOffAsync(cluster, Timing.PatroniLowest, phase)), cancellation);
+        }
+
         if (options.Wants(system, Figure.CutOff))
         {
             await ClusterAsync(system, Figure.CutOff, new(Forming) { SynchronousMode = "on", IsApart = true }, async cluster =>

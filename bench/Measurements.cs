@@ -42,6 +42,7 @@ internal enum Figure
     SyncHostCrash,
     QuorumHostCrash,
     CutOff,
+    CutOffAsynchronous,
     FalseAlarms,
     SyncCommit,
     PlainCommit,

@@ -12,14 +12,15 @@ internal static class Report
 
     private static readonly (Figure Figure, string Title, string Unit, bool LessIsBetter)[] Rows =
     [
-        (Figure.HostCrashLowestTiming, "Host crash, lowest timings", "s", true),
-        (Figure.HostCrashTtl20, "Host crash", "s", true),
+        (Figure.HostCrashLowestTiming, "Host crash with closed ports, lowest timings", "s", true),
+        (Figure.HostCrashTtl20, "Host crash with closed ports", "s", true),
         (Figure.Switchover, "Switchover", "s", true),
         (Figure.PostmasterKilled, "Postmaster killed", "s", true),
         (Figure.WholeFromNothing, "Bootstrap of three nodes", "s", true),
         (Figure.SyncHostCrash, "Host crash, synchronous mode, `ttl` 30", "s", true),
         (Figure.QuorumHostCrash, "Host crash, quorum mode, five nodes, `ttl` 30", "s", true),
-        (Figure.CutOff, "Network partition, synchronous mode, `ttl` 30", "s", true),
+        (Figure.CutOff, "Host stops answering, synchronous mode, `ttl` 30", "s", true),
+        (Figure.CutOffAsynchronous, "Host stops answering, asynchronous mode, `ttl` 20", "s", true),
         (Figure.FalseAlarms, "Failovers after the primary froze for 1 s under load", Times, true),
         (Figure.SyncSwitchover, "Switchover, synchronous mode", "s", true),
         (Figure.SyncCommit, "Synchronous commit, p50", "ms", true),

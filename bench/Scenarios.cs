@@ -117,7 +117,7 @@ internal static class Scenarios
     private static async Task SlowDownAsync(ManagedCluster cluster, Timing timing, double phase)
     {
         var leader = await cluster.WaitHealthyAsync(Limit);
-        await cluster.WaitSynchronousAsync(leader, Limit);
+        if (cluster.IsSynchronous) await cluster.WaitSynchronousAsync(leader, Limit);
         // Told again what it has, a cluster takes no turn.
         await ManagedCluster.ConfigureAsync(leader, new JsonObject { ["loop_wait"] = 1 });
         await ManagedCluster.ConfigureAsync(leader, new JsonObject { ["loop_wait"] = Settings.Number(timing.LoopWaitSeconds) });
