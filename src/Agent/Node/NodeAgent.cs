@@ -122,12 +122,12 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         Voter.Mailbox.Wake();
         try
         {
-            return await pending.Done.WaitAsync(RestartLimit + (timeout ?? TimeSpan.Zero), cancellation);
+            return await pending.WaitAsync(RestartLimit + (timeout ?? TimeSpan.Zero), cancellation);
         }
         catch (TimeoutException)
         {
-            return pending.Begun
-                ? await pending.Done.WaitAsync(cancellation)
+            return pending.IsCompleted || parts.Requests.Tracker.IsRestarting
+                ? await pending.WaitAsync(cancellation)
                 : new(false, $"restart was not started: {driver.Snapshot.Reason}");
         }
         finally
@@ -143,7 +143,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         ClusterState state = Voter.Cluster.Current.State;
         if (state.Leader == Voter.Self) return new(false, "I am the leader, can not reinitialize");
         if (state.Leadership is not Led) return new(false, "Cluster has no leader, can not reinitialize");
-        if (!force && parts.Requests.IsCloning) return InProgress(ActionKind.RemoveData);
+        if (!force && parts.Requests.Tracker.Observation.IsCloneAsked) return InProgress(ActionKind.RemoveData);
         if (parts.Actions.Running is { } action)
         {
             if (!force && action.Kind != ActionKind.Follow) return InProgress(action.Kind);
@@ -153,11 +153,9 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         Task<OperationResult> answer = parts.Requests.AskClone(fromLeader);
         Voter.Mailbox.Wake();
         if (await Task.WhenAny(answer, Task.Delay(CloneAnswerLimit, CancellationToken.None)) == answer) return await answer;
-        // A request that waits behind another problem must not remove the data hours later.
-        if (parts.Requests.Current == NodeRequest.Reinitialize && parts.Actions.Running is null
-            && driver.Snapshot is { Rule.Kind: RuleKind.Trouble } blocked && blocked.LastTurnMs - askedMs > CloneAnswerLimit.TotalMilliseconds / 2)
-            parts.Requests.Refuse($"reinitialize was not started: {blocked.Reason}");
-        else parts.Requests.AcceptClone();
+        string? problem = parts.Actions.Running is null && driver.Snapshot is { Rule.Kind: RuleKind.Trouble } blocked
+            && blocked.LastTurnMs - askedMs > CloneAnswerLimit.TotalMilliseconds / 2 ? blocked.Reason : null;
+        parts.Requests.Change(requests => requests.AnswerCloneNow(problem, BootClock.NowMs));
         return await answer;
     }
 

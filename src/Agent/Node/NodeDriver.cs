@@ -62,12 +62,16 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
         parts.Remote.WatchSender(view, seen);
         parts.Looks.AwaitLastWal(view.State, seen);
         status.Publish(output, State, seen, look.ServerVersion);
-        if (parts.IsFresh(seen)) parts.Requests.Settle(Snapshot, BootClock.NowMs);
+        // The answer follows the published snapshot, so that the client's next request sees the result.
+        if (parts.Requests.Tracker.IsRestarting && parts.IsFresh(seen)) SettleRestart(Snapshot);
         // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.
         return State.Lease.Keeper.Held is { Unbounded: false } lease && parts.Watchdog.LastKeepAliveMs(lease) is { } last && last > now
             ? Math.Min(output.WakeAtMs, last)
             : output.WakeAtMs;
     }
+
+    private void SettleRestart(NodeSnapshot published) => parts.Requests.Change(requests => requests.Settle(published.Report.State,
+        leads: published.State.Leader == published.Self, published.IsPrimary(BootClock.NowMs), answers: published.Postgres is not null, published.Refusal));
 
     /// <summary>Brings a changed configuration, dynamic or local, into force when the core lets it: the look of this turn sees the new one.</summary>
     private void Configure(ClusterState state, Observation seen)
@@ -139,7 +143,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
                 parts.Fencing.Begin(order.GivesUpStart, ActionContexts.ContextOf(view.State));
                 break;
             case RefuseRequest refusal:
-                parts.Requests.Refuse(refusal.Reason);
+                parts.Requests.Change(requests => requests.Refuse(refusal.Reason, BootClock.NowMs));
                 break;
             case RequestCheckpoint:
                 parts.Checkpoints.Ask(view.State);
@@ -208,7 +212,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
                 parts.Instance.Controller.Reload();
                 break;
             case AnswerStillStarting:
-                parts.Requests.SettleStarting();
+                parts.Requests.Change(static requests => requests.SettleStarting());
                 break;
             case AwaitFeedStandbys awaited:
                 parts.Awaited.Keep(awaited.Slots, view.Observed.Postgres.PostmasterStartUnixUs);
@@ -266,7 +270,7 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
         var context = new ActionContext(view.State, parts.Looks.Latest?.Status, (view.Server as StandbyServer)?.Timeline ?? default,
             (view.Data as PresentData)?.Incarnation ?? default)
         { FeedStandbys = view.Memory.Slots.FeedStandbys };
-        parts.Requests.Began(action);
+        parts.Requests.Change(requests => requests.Before(action));
         Task copyWritten = parts.Configuration.CopyWritten, restoreWritten = parts.Restores.Written;
         parts.Actions.Launch(action.Kind, action.CopiedLeader, ActionContexts.ContextOf(view.State),
             async running =>
@@ -278,7 +282,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             failure =>
             {
                 if (failure is null) Succeeded(launch);
-                parts.Requests.Ended(action.Kind, failure, parts.Instance.Former?.ToString());
+                string? rejected = parts.Instance.Former?.ToString();
+                parts.Requests.Change(requests => requests.After(action.Kind, failure, rejected, BootClock.NowMs));
             });
     }
 

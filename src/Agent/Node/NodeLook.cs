@@ -135,14 +135,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 StartedMs = voter.StartedMs,
                 Clocks = ReadClocks(),
             },
-            Request = new()
-            {
-                Kind = parts.Requests.Current,
-                TimeoutMs = parts.Requests.TimeoutMs,
-                Restored = parts.Requests.Restored,
-                CloneFromLeader = parts.Requests.CloneFromLeader,
-                IsCloneAsked = parts.Requests.IsCloning,
-            },
+            Request = parts.Requests.Tracker.Observation,
             Remote = parts.Remote.Observation,
             Slots = new() { All = seen.Status?.Slots ?? [], Horizons = parts.Horizons.Latest },
             Sync = new()
@@ -165,12 +158,13 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         };
     }
 
-    /// <summary>The tags of a non-voter follow the cluster state. Before a node loses its vote, it only leaves the synchronous set.</summary>
+    /// <summary>The node's configuration with the tags that its vote implies.</summary>
     private NodeConfiguration ConfigurationIn(ClusterState state)
     {
         NodeConfiguration read = voter.Configuration.Current;
-        bool votes = !state.IsNonVoter(voter.Self);
-        if (votes && (read.Raft.IsVoter || !NonVoterRules.HasSynchronousSubstitutes(state, voter.Self))) return read;
+        (bool noSync, bool noFailover) = NonVoterRules.ImpliedTags(state, voter.Self, read.Raft.IsVoter);
+        if (!noSync) return read;
+        bool votes = !noFailover;
         if (nonVoter is not { } known || !ReferenceEquals(known.Read, read) || known.Votes != votes)
             nonVoter = known = (read, votes, read.AsNonVoter(votes));
         return known.Tagged;
@@ -216,7 +210,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         seen.ArchivingFails ? new(ProblemCodes.Archiving, ArchiveNote) : null,
         seen.Status is null ? null : new(ProblemCodes.SlotMaintenance, parts.Slots.Problem),
         new(ProblemCodes.CommandStalled, parts.Callbacks.Stalled),
-        new(ProblemCodes.ReinitFailed, parts.Requests.CloneProblem),
+        new(ProblemCodes.ReinitFailed, parts.Requests.Tracker.CloneProblem(BootClock.NowMs)),
         new(ProblemCodes.Certificate, voter.Certificates.Trouble),
         new(ProblemCodes.VotePending, voter.Votes.Problem),
         ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self));

@@ -47,8 +47,12 @@ public static class NonVoterRules
             : null;
     }
 
+    /// <summary>The tags that a member has beside those in its file. Before a member loses its vote, it only leaves the synchronous set.</summary>
+    public static (bool NoSync, bool NoFailover) ImpliedTags(ClusterState state, NodeName node, bool wantsVote) =>
+        state.IsNonVoter(node) ? (true, true) : (!wantsVote && HasSynchronousSubstitutes(state, node), false);
+
     /// <summary>Whether a voter that wants to give up its vote can leave the synchronous set to other standbys.</summary>
-    public static bool HasSynchronousSubstitutes(ClusterState state, NodeName node) =>
+    internal static bool HasSynchronousSubstitutes(ClusterState state, NodeName node) =>
         state.Members.Values.Count(member => member.Name != node && member.Name != state.Leader && Fitness.WhyUnable(member) is null)
             >= state.Settings.SynchronousNodeCount;
 

@@ -1,23 +1,39 @@
+using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Node;
-using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
 using Xunit;
 
 namespace Patroni.Raft.UnitTests.Agent;
 
-/// <summary>What an operator asked of a node, until it is answered.</summary>
+/// <summary>Each answer reaches the client that asked.</summary>
 public sealed class OperatorRequestsTests
 {
+    private readonly OperatorRequests requests = new();
+
     [Fact]
-    public void A_member_whose_data_could_not_be_removed_can_be_asked_again_to_clone_anew()
+    public async Task Clients_that_wait_for_the_same_reclone_share_the_answer()
     {
-        var requests = new OperatorRequests();
-        requests.AskClone(fromLeader: true);
-        requests.Began(new RemoveDataAction(Permits.Remove));
-        requests.Ended(ActionKind.RemoveData, "a does not answer");
-        Assert.True(requests.IsCloning);
-        requests.Ended(ActionKind.StartStandby, null);
-        Assert.False(requests.IsCloning);
-        Assert.False(requests.CloneFromLeader);
+        Task<OperationResult> first = requests.AskClone(fromLeader: false), second = requests.AskClone(fromLeader: true);
+        requests.Change(static known => known.Refuse("it is fenced", 1));
+        Assert.All(await Task.WhenAll(first, second), static answer => Assert.Equal(new(false, "it is fenced"), answer));
+
+        Task<OperationResult> later = requests.AskClone(fromLeader: false);
+        requests.Change(static known => known);
+        Assert.False(later.IsCompleted);
+    }
+
+    [Fact]
+    public async Task The_end_of_an_answered_restart_does_not_drop_the_next_request()
+    {
+        Task<OperationResult> first = requests.AskRestart(null, null)!;
+        Assert.True(requests.AskRestart(null, null) is null);
+        requests.Change(static known => known.Refuse("no leader", 1));
+        Assert.False((await first).Succeeded);
+
+        Task<OperationResult> second = requests.AskRestart(null, null)!;
+        requests.Forget(first);
+        Assert.Equal((NodeRequest.Restart, false), (requests.Tracker.Observation.Kind, second.IsCompleted));
+        requests.Forget(second);
+        Assert.Equal(NodeRequest.None, requests.Tracker.Observation.Kind);
     }
 }
