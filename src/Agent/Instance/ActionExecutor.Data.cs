@@ -33,7 +33,11 @@ public sealed partial class ActionExecutor
             + "the data directory");
         (PostgresAddress? address, string? unknown) = await FindAsync(leader, context, cancellation);
         if (address is null) return new(unknown!);
-        var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>()) { Stalled = ReportStalled };
+        var rewinder = new Rewinder(instance.Settings, instance.Logger<Rewinder>())
+        {
+            Stalled = ReportStalled,
+            HideSocket = HideSocket is { } ask && context.State.Peers.GetValueOrDefault(leader) is { } peer ? hides => ask(peer.RaftAddress, hides) : null,
+        };
         RewindResult result = await rewinder.RunAsync(address, proof, action.Permit, action.Mark, cancellation);
         // pg_rewind copies the source's marks. After a promotion, this member would archive the source's files again.
         var marks = new ArchiveStatus(instance.Settings.DataDir);

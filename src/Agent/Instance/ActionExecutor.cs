@@ -77,6 +77,9 @@ public sealed partial class ActionExecutor(
     /// <summary>The replicated state as it is now, for what takes long; null when only that of the action's begin is known.</summary>
     public Func<ClusterState>? CurrentState { get; init; }
 
+    /// <summary>Asks the agent at a Raft address to hide or restore its PostgreSQL socket. Returns the error, or null.</summary>
+    public Func<string, bool, Task<string?>>? HideSocket { get; init; }
+
     private static readonly TimeSpan FenceLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ConsumerPatience = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RemoteLimit = TimeSpan.FromSeconds(3);

@@ -54,6 +54,7 @@ internal sealed class NodeParts : IAsyncDisposable
         {
             Backlog = Backlog,
             CurrentState = () => voter.Cluster.Current.State,
+            HideSocket = (address, isHidden) => voter.Raft.HideSocketAsync(address, voter.Self.Value, isHidden),
             WhyNotOurs = () => Owner.Look().Problem ?? Instance.Volumes.WhyMissing(Instance.Settings),
             RunUpgradeJob = (order, state, cancellation) => upgrades.RunAsync(order, Instance, state, cancellation),
             SettingsOf = dynamic => AgentSettings.ForPostgres(files.Current, dynamic),

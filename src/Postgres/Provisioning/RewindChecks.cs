@@ -18,6 +18,7 @@ internal static class RewindChecks
     private static readonly TimeSpan ListingStandstill = TimeSpan.FromMinutes(5);
 
     // The files that pg_rewind copies (manual, pg_rewind, "How It Works"). Reading zero bytes proves that the leader can open a file.
+    // From version 15 on, pg_rewind also opens empty files. The leader's agent hides the server's socket from it.
     // For a clone, $1 leaves out the directories that may be symbolic links, because pg_basebackup skips those.
     private const string Listing = """
         WITH RECURSIVE files (path, size, isdir) AS (
@@ -31,18 +32,20 @@ internal static class RewindChecks
             AND name !~ '^(pgsql_tmp|pg_internal\.init)|^(backup_label|backup_manifest|tablespace_map|postmaster\.(pid|opts))$')
         SELECT pg_catalog.textsend(pg_catalog.substr(path, 3)), CASE WHEN isdir THEN 0 ELSE size END,
           CASE WHEN space.oid IS NOT NULL THEN pg_catalog.pg_tablespace_location(space.oid) ELSE '' END,
-          CASE WHEN size > 0 AND NOT isdir THEN pg_catalog.pg_read_binary_file(path, 0, 0, true) END, isdir
+          CASE WHEN NOT isdir AND (size > 0 OR NOT $1 AND path !~ '^\./\.s\.PGSQL\.\d+$' AND pg_catalog.current_setting('server_version_num')::int >= 150000)
+            THEN pg_catalog.pg_read_binary_file(path, 0, 0, true) END, isdir
         FROM files LEFT JOIN pg_catalog.pg_tablespace space ON path = './pg_tblspc/' || space.oid::text WHERE path <> '.'
         """;
 
     private sealed record SourceFile(long Size, string TablespaceLocation, bool IsDirectory);
 
-    /// <summary>Changes nothing. Returns the obstacle with its remedy, or null and the most bytes by which the rewind can grow the data.</summary>
-    internal static async Task<(string? Obstacle, long Growth)> RunAsync(
+    /// <summary>Changes nothing. Returns the obstacle with its remedy, the most bytes by which the data can grow, and whether the leader has a socket.</summary>
+    internal static async Task<(string? Obstacle, long Growth, bool HasSocket)> RunAsync(
         PostgresAddress leader, PostgresSettings settings, Action<string>? stalled, Action<Exception> failed, CancellationToken cancellation)
     {
         (Dictionary<string, SourceFile>? source, string? error) = await ListAsync(leader, settings, isClone: false, stalled, failed, cancellation);
-        if (source is null) return ($"the leader's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory", 0);
+        if (source is null)
+            return ($"the leader's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory", 0, false);
         Dictionary<string, FileSystemInfo> local = [];
         try
         {
@@ -50,11 +53,11 @@ internal static class RewindChecks
         }
         catch (UnauthorizedAccessException denied)
         {
-            return ($"{ErrorText.Of(denied)}. Give user {Environment.UserName} access to that path, or move it out of the data directory", 0);
+            return ($"{ErrorText.Of(denied)}. Give user {Environment.UserName} access to that path, or move it out of the data directory", 0, false);
         }
         string dataDir = settings.DataDir;
         return (WhyNotWritable(dataDir, source, local) ?? WhyNoSpace(dataDir, source, local),
-            source.Sum(file => Math.Max(0, file.Value.Size - SizeOf(local.GetValueOrDefault(file.Key)))));
+            source.Sum(file => Math.Max(0, file.Value.Size - SizeOf(local.GetValueOrDefault(file.Key)))), source.Keys.Any(SocketHider.IsSocket));
     }
 
     /// <summary>Changes nothing. Returns why pg_basebackup is certain to fail, or null. A source that cannot be listed proves nothing.</summary>

@@ -43,13 +43,16 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
 {
     private const long MaximumLogBytes = 4 << 20;
     private readonly ServerConfiguration configuration = new(settings);
-    private bool timedOut;
+    private bool timedOut, hidesSocket;
 
     /// <summary>The output of crash recovery and pg_rewind, since the last attempt that began on intact data.</summary>
     public string LogFile => Path.Combine(settings.StateDirectory, "pg_rewind.log");
 
     /// <inheritdoc cref="ProgressLimit.Report"/>
     public Action<string>? Stalled { get; init; }
+
+    /// <summary>Calls <see cref="SocketHider.Set"/> on the leader. Null if the leader is not a member of this cluster.</summary>
+    public Func<bool, Task<string?>>? HideSocket { get; init; }
 
     /// <summary>Rewinds if needed.</summary>
     /// <param name="leader">Address of the primary to follow.</param>
@@ -119,13 +122,38 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             }
         }
         if (Obstacle(control) is { } obstacle) return new RewindResult.Impossible($"{why}; {obstacle}");
-        (string? refusal, long growth) = source.MissingPrivileges is { } grant
-            ? (grant, 0)
+        (string? refusal, long growth, bool hasSocket) = source.MissingPrivileges is { } grant
+            ? (grant, 0, false)
             : await RewindChecks.RunAsync(leader, settings, Stalled, NoteFailure, cancellation);
+        hidesSocket = hasSocket && control.MajorVersion >= 15;
+        if (hidesSocket) refusal ??= await WhySocketStaysAsync(isHidden: false);
         if (refusal is not null) return Fail($"pg_rewind was not started: {refusal}");
         LogRewinding(settings.DataDir, why);
         if (!again && await PrepareAsync(leader, source.History, control, growth, cancellation) is { } failure) return Fail(failure);
         return await RewindAsync(leader, control, why, mark, cancellation);
+    }
+
+    private async Task<string?> WhySocketStaysAsync(bool isHidden) => (HideSocket is null ? "it is a remote server" : await HideSocket(isHidden)) is { } cause
+        ? $"pg_rewind would fail on the Unix socket in the leader's data directory, which cannot be hidden ({cause}); "
+            + "set unix_socket_directories to a path outside that directory and restart the leader, or reinitialize this member"
+        : null;
+
+    /// <summary>The socket is hidden only until pg_rewind has listed the leader's files, because local clients cannot connect meanwhile.</summary>
+    private async Task<ToolResult> RunWithoutSocketAsync(ChildSpec spec, CancellationToken cancellation)
+    {
+        Task? shown = null;
+        try
+        {
+            if (await WhySocketStaysAsync(isHidden: true) is { } refusal) return new(null, "", refusal);
+            return await Tool.RunAsync(spec with { Arguments = [.. spec.Arguments, "--progress"] }, onLine: line =>
+            {
+                if (line.EndsWith("reading target file list", StringComparison.Ordinal)) shown = HideSocket!(false);
+            }, cancellation: cancellation);
+        }
+        finally
+        {
+            await (shown ?? HideSocket!(false));
+        }
     }
 
     private DirectoryWork? Work() => DirectoryWork.Find(settings.StateDirectory, settings.DataDir);
@@ -190,7 +218,8 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
         ToolResult result;
         try
         {
-            result = await Tool.RunAsync(RewindSpec(leader, control, passFile), cancellation: cancellation);
+            ChildSpec spec = RewindSpec(leader, control, passFile);
+            result = await (hidesSocket ? RunWithoutSocketAsync(spec, cancellation) : Tool.RunAsync(spec, cancellation: cancellation));
         }
         finally
         {

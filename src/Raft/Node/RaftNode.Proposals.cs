@@ -279,6 +279,8 @@ public sealed partial class RaftNode
 
         public byte[] ReadFile(long number, long offset) => node.ReadSharedFile(number, offset);
 
+        public string? HideSocket(string member, bool isHidden) => node.HideSocket(member, isHidden);
+
         public Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation) => node.ProbeAsync(cancellation);
 
         public void Move(string transport) => node.Order(node.Find(transport));

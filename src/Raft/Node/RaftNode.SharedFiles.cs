@@ -2,7 +2,7 @@ using Patroni.Raft.Raft.Transport;
 
 namespace Patroni.Raft.Raft.Node;
 
-/// <content>Lets the nodes of a group copy a file that is too large for the log, over their authenticated connections.</content>
+/// <content>Requests that concern another node's files, over the authenticated connections of the group.</content>
 public sealed partial class RaftNode
 {
     private const int ChunkBytes = 1 << 20, ChunkAttempts = 3;
@@ -10,6 +10,26 @@ public sealed partial class RaftNode
 
     /// <summary>The path of the file that this node offers under a number, or null.</summary>
     public Func<long, string?> SharedFile { get; set; } = static _ => null;
+
+    /// <summary>Hides or restores this node's PostgreSQL socket for another member's pg_rewind. Returns the error, or null.</summary>
+    public Func<string, bool, string?> HideSocket { get; set; } = static (_, _) => "its agent is still starting";
+
+    /// <summary>Calls <see cref="HideSocket"/> on another node.</summary>
+    public async Task<string?> HideSocketAsync(string address, string member, bool isHidden)
+    {
+        using var limit = new CancellationTokenSource(ChunkLimit);
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await client.HideSocketAsync(RaftAddress.Parse(address), member, isHidden, limit.Token);
+            }
+            catch (Exception error) when (error is IOException or OperationCanceledException)
+            {
+                if (attempt == ChunkAttempts) return $"the agent at {address} does not answer, or is older than version 0.4.0";
+            }
+        }
+    }
 
     /// <summary>Copies the file that another node offers under a number.</summary>
     /// <exception cref="IOException">The node does not answer, or does not offer the file.</exception>

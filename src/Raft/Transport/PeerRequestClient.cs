@@ -159,6 +159,16 @@ internal sealed class PeerRequestClient(PeerDialer dialer) : IAsyncDisposable
         return AskAsync(peer, request.ToArray(), cancellation);
     }
 
+    /// <summary>See <see cref="IPeerRequests.HideSocket"/>.</summary>
+    public async Task<string?> HideSocketAsync(EndPoint peer, string member, bool isHidden, CancellationToken cancellation)
+    {
+        var request = new ByteWriter();
+        request.Byte((byte)RequestKind.HideSocket);
+        request.Byte(isHidden ? (byte)1 : (byte)0);
+        request.Text(member);
+        return new ByteReader(await AskAsync(peer, request.ToArray(), cancellation)).Text() is { Length: > 0 } failure ? failure : null;
+    }
+
     /// <summary>Sends the request of a non-voter to the Raft leader, and returns the answer unchanged.</summary>
     public Task<byte[]> PassOnAsync(EndPoint leader, byte[] request, CancellationToken cancellation)
         => AskLinkAsync(leader, request, cancellation);

@@ -119,6 +119,10 @@ internal static class PeerRequestServer
                 answer.Raw(await Task.Run(() => requests.ReadFile(
                     BinaryPrimitives.ReadInt64LittleEndian(request.Span[1..]), BinaryPrimitives.ReadInt64LittleEndian(request.Span[9..])), cancellation));
                 break;
+            case RequestKind.HideSocket when sameGroup:
+                string? failure = await Task.Run(() => requests.HideSocket(new ByteReader(request.Span[2..]).Text(), request.Span[1] != 0), cancellation);
+                answer.Text(failure ?? "");
+                break;
             case RequestKind.Probe when sameGroup:
                 answer.Text(string.Join(' ', await requests.ProbeAsync(cancellation)));
                 break;

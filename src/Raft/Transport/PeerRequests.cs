@@ -22,6 +22,7 @@ internal enum RequestKind : byte
     PassOn = 14,
     ReadFile = 15,
     Probe = 16,
+    HideSocket = 17,
 }
 
 /// <summary>How a forwarded proposal ended.</summary>
@@ -165,6 +166,9 @@ internal interface IPeerRequests
 
     /// <summary>A part of a file that this node offers; see <c>RaftNode.SharedFile</c>.</summary>
     byte[] ReadFile(long number, long offset);
+
+    /// <summary>See <c>RaftNode.HideSocket</c>.</summary>
+    string? HideSocket(string member, bool isHidden);
 
     /// <summary>The other voters that answer this node now.</summary>
     Task<ImmutableHashSet<string>> ProbeAsync(CancellationToken cancellation);

@@ -240,6 +240,8 @@ public sealed class HandshakeGateTests
 
         public byte[] ReadFile(long number, long offset) => throw new NotSupportedException();
 
+        public string? HideSocket(string member, bool isHidden) => throw new NotSupportedException();
+
         public void Move(string transport) => throw new NotSupportedException();
 
         public (long Index, ReadOnlyMemory<byte> Content) ReadSnapshot() => throw new NotSupportedException();
