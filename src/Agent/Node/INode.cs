@@ -37,6 +37,9 @@ public interface INode
     /// <summary>Waits until the applied state satisfies the condition; returns that state, or null at the timeout.</summary>
     Task<ClusterState?> WaitForAsync(Func<ClusterState, bool> condition, TimeSpan timeout, CancellationToken cancellation);
 
+    /// <summary>Waits briefly until the snapshot shows whether the committed configuration needs a restart.</summary>
+    Task ObserveConfigurationAsync(CancellationToken cancellation) => Task.CompletedTask;
+
     /// <summary>Restarts the local PostgreSQL; completes when it accepts connections again or failed.</summary>
     /// <param name="timeout">How long it may take; null for the configured time.</param>
     /// <param name="takesRestored">Whether it comes back with the data that were restored beside its own (<see cref="RestoredCopy"/>).</param>

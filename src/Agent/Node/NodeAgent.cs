@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Raft.Node;
@@ -52,6 +53,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         upgrades = new(Voter, () => parts!.Instance);
         parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
         driver = new(parts, Voter, ended, null);
+        raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
     }
 
     /// <inheritdoc/>
@@ -78,6 +80,8 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             LogBroken(problem);
             return 1;
         }
+        // An earlier agent may have died while the socket was hidden. The disk may hang, so nothing waits for this.
+        _ = Task.Run(() => Voter.Raft.HideSocket(Voter.Self.Value, false));
         (int? code, Task work) = await DriveAsync(this, ended.Task, looksEnded.Task);
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
@@ -110,6 +114,8 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <inheritdoc/>
     public async Task<OperationResult> RestartAsync(TimeSpan? timeout, bool takesRestored, CancellationToken cancellation)
     {
+        // An attempt to copy slots usually ends with its first check.
+        await WaitWhileAsync(() => parts.Actions.Running?.Kind == ActionKind.CopySlots, cancellation);
         if (parts.Actions.Running is { Kind: not ActionKind.Follow } action) return InProgress(action.Kind);
         (RestoredData? restored, string? problem) = takesRestored
             ? await new RestoredCopy(parts.Instance.Settings).ReadFinishedAsync(cancellation)
@@ -134,6 +140,20 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         {
             parts.Requests.Forget(pending);
         }
+    }
+
+    /// <inheritdoc/>
+    public async Task ObserveConfigurationAsync(CancellationToken cancellation)
+    {
+        await AwaitConfigurationAsync(cancellation);
+        await WaitWhileAsync(() => parts.Actions.Running?.Kind == ActionKind.Follow, cancellation);
+        long settledMs = BootClock.NowMs + TaskTracker.SettleMs;
+        await Task.Delay((int)TaskTracker.SettleMs, cancellation);
+        parts.Looks.Trigger();
+        await WaitWhileAsync(() => !(parts.Looks.Latest?.BeganMs >= settledMs - 1), cancellation);
+        long seenMs = BootClock.NowMs;
+        Voter.Mailbox.Wake();
+        await WaitWhileAsync(() => driver.Snapshot.LastTurnMs < seenMs, cancellation);
     }
 
     /// <inheritdoc/>
@@ -215,11 +235,16 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <summary>A restart must use every change of the configuration that was acknowledged before the request, also by another node.</summary>
     private async Task AwaitConfigurationAsync(CancellationToken cancellation)
     {
-        long endMs = BootClock.NowMs + (long)CatchUpLimit.TotalMilliseconds;
         // Without a quorum nothing has changed, and a replica can still be restarted.
         await Voter.Raft.ReadBarrierAsync(CatchUpLimit / 2, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         long version = Voter.Cluster.Current.State.Config.Version;
-        while (driver.State.Configuration.Taken.Version < version && BootClock.NowMs < endMs) await Task.Delay(20, cancellation);
+        await WaitWhileAsync(() => driver.State.Configuration.Taken.Version < version, cancellation);
+    }
+
+    private static async Task WaitWhileAsync(Func<bool> condition, CancellationToken cancellation)
+    {
+        long endMs = BootClock.NowMs + (long)CatchUpLimit.TotalMilliseconds;
+        while (condition() && BootClock.NowMs < endMs) await Task.Delay(20, cancellation);
     }
 
     /// <summary>Whether the next turn will doubt the lease, see <see cref="ClockWatch"/>.</summary>

@@ -22,6 +22,9 @@ internal static class OperationEndpoints
             await Reply.Text(context, 400, refusal);
             return;
         }
+        // A script may send this request right after the change that needs the restart.
+        if (OperationFields.TryReadBoolean(json.Root, "restart_pending", out bool ifPending) && ifPending)
+            await api.Node.ObserveConfigurationAsync(context.RequestAborted);
         (int status, string text, string? code) = RestartRules.Check(json.Root, api.View, api.Options.Clock.GetUtcNow()) switch
         {
             RestartPlan.Refused refused => (refused.Status, refused.Reason, refused.Code),

@@ -15,7 +15,7 @@ namespace Patroni.Raft.StateMachine.Memory;
 public sealed record TaskTracker(MemberTask Task, long SinceMs)
 {
     /// <summary>PostgreSQL's sessions see a reload a moment after the signal.</summary>
-    private const long SettleMs = 300;
+    public const long SettleMs = 300;
 
     /// <summary>How long a re-clone waits behind another problem.</summary>
     private const long BlockedMs = 2_000;

@@ -34,7 +34,7 @@ internal static class FeedDecisions
                 + (others is [var first, ..] ? $"waiting until {first} has restarted and streams again" : "announcing the restart to the other replicas"));
         }
         return SyncDecisions.LeaveSetFirst(view,
-            Decision.Do(NodeRule.FollowCopySlots, $"restarting PostgreSQL to copy logical slots from {leader} ({string.Join(", ", missing)})",
+            Decision.Do(NodeRule.FollowCopySlots, $"copying logical slots from {leader} ({string.Join(", ", missing)}); PostgreSQL restarts if it can use them",
             new RunAction(new CopySlotsAction(leader, missing, upstream))));
     }
 

@@ -35,7 +35,8 @@ public sealed class PatroniSetupTests
                  "slots": {"feed": {"type": "logical", "database": "postgres", "plugin": "test_decoding"}}}
                 """), Wait.Seconds);
             Assert.True(changed.Status == 200, changed.Body);
-            Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Post, primary.ApiUrl + "/restart", new JsonObject(), Wait.Seconds)).Status);
+            var ifPending = new JsonObject { ["restart_pending"] = true };
+            Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Post, primary.ApiUrl + "/restart", ifPending, Wait.Seconds)).Status);
             Assert.Equal("logical", await primary.SqlAsync("SHOW wal_level"));
             await Wait.UntilAsync("the slot", async () => await primary.TrySqlAsync("SELECT 1 FROM pg_replication_slots WHERE slot_name = 'feed'") is 1);
         });
@@ -45,8 +46,7 @@ public sealed class PatroniSetupTests
     public async Task Data_survives_sockets_in_the_data_directory_and_a_clone_that_cannot_succeed()
     {
         await using var cluster = new TestCluster(new());
-        JsonNode postgres = cluster.Document["bootstrap"]!["dcs"]!["postgresql"]!;
-        (postgres["parameters"]!["unix_socket_directories"], postgres["remove_data_directory_on_rewind_failure"]) = (".", true);
+        cluster.Document["postgresql"]!["parameters"]!["unix_socket_directories"] = ".";
         cluster.WriteFile();
         await cluster.RunAsync(async () =>
         {
@@ -67,6 +67,8 @@ public sealed class PatroniSetupTests
             await cluster.WholeAsync();
             Assert.Contains("Rewound ", await File.ReadAllTextAsync(old.Log));
             Assert.Equal(2, Directory.GetFiles(old.DataDirectory, ".s.PGSQL.*").Length);
+            using var local = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+            await local.ConnectAsync(new UnixDomainSocketEndPoint(Path.Combine(next.DataDirectory, $".s.PGSQL.{next.PostgresPort}")));
 
             string unreadable = Path.Combine(next.DataDirectory, "postgresql.conf.bak"), witness = Path.Combine(old.DataDirectory, "kept");
             await Task.WhenAll(File.WriteAllTextAsync(unreadable, "copied by root"), File.WriteAllTextAsync(witness, "data"));
