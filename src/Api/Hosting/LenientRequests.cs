@@ -91,10 +91,10 @@ internal static partial class LenientRequests
     [GeneratedRegex(@"^\s*(?<method>GET|HEAD|OPTIONS)\s+(?>https?://[^/?\s]*)?(?<target>\S*)(\s+HTTP/0*[01]\.(?<minor>\d+))?\s*$")]
     private static partial Regex RequestLine();
 
-    [GeneratedRegex(@"^[A-Z]+ /(?!/)[!-~]* HTTP/1\.[01]\r\n((?!(?i:content-length:(?! *\d+\r)|transfer-encoding:))[\w-]+:[\t -~]*\r\n)*\r\n\z")]
+    [GeneratedRegex(@"^[A-Z]+ /(?!/)[!-~]* HTTP/1\.[01]\r\n((?!(?i:content-length:(?! *\d{1,18}\r(?![\s\S]*\ncontent-length:))|transfer-encoding:))[\w-]+:[\t -~]*\r\n)*\r\n\z")]
     private static partial Regex WellFormed();
 
-    [GeneratedRegex(@"^host: *([a-z0-9._~-]+|\[[0-9a-f:.]+\])(:[0-9]+)?\s*$", RegexOptions.IgnoreCase)]
+    [GeneratedRegex(@"^host: *([a-z0-9._~-]+|\[[0-9a-f:.]{3,}\])(:[0-9]+)?\s*$", RegexOptions.IgnoreCase)]
     private static partial Regex Host();
 
     [GeneratedRegex(@"^(?!connection:|content-length:|transfer-encoding:|expect:|upgrade:)[a-z0-9-]+:[\t -~]*$", RegexOptions.IgnoreCase)]
