@@ -56,7 +56,7 @@ internal static class SwitchoverVerbs
         {
             Description = "Allow a candidate that may lack acknowledged commits: a node that is not a synchronous standby, "
             + "is on an earlier timeline, was reverted or restored, was promoted manually, or waits for the WAL archive. "
-            + "Without a leader, also a node with nofailover"
+            + "Without a leader, also a node with nofailover, or one that lacks WAL of a cleanly stopped primary"
         };
         var failover = new Command("failover", "Failover to a replica")
             { failoverName, ClusterVerb.Group(), failoverSite, failoverCandidate, failoverForce, loss };

@@ -124,7 +124,12 @@ public static class ElectionRules
     private static (VerdictRule, Grounds)? NamedCandidateRefusal(ClusterState state, Vacancy vacancy, Stand stand)
     {
         if (vacancy.Candidate is not { } candidate) return null;
-        if (stand.Node != candidate) return (VerdictRule.Narrowed, Why.OpenToAnother.Of(candidate));
+        return stand.Node != candidate ? (VerdictRule.Narrowed, Why.OpenToAnother.Of(candidate)) : ShutdownRefusal(state, vacancy, stand);
+    }
+
+    /// <summary>A named candidate needs all WAL of a primary that stopped cleanly.</summary>
+    internal static (VerdictRule Rule, Grounds Why)? ShutdownRefusal(ClusterState state, Vacancy vacancy, Stand stand)
+    {
         Lsn<ProvenEnd> shared = Lineages.SharedEnd(state, stand);
         return vacancy.RequiredLsn.IsValid && shared <= vacancy.RequiredLsn && !IsLossAcceptedSince(state, vacancy, stand.Node)
             ? (VerdictRule.ShutdownLsn, Why.ShutdownNotReached.Of(shared, vacancy.RequiredLsn))

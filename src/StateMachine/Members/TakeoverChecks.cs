@@ -25,6 +25,7 @@ internal static class TakeoverChecks
         new("member.no-position", TakeoverPurpose.AutomaticFailover,
             static (_, member) => member.Report.Timeline.IsKnown ? null : "PostgreSQL has not reported its WAL position"),
         new("member.unsafe", Requested, static (state, member) => ElectionRefusal(state, member)?.Why.Sentence),
+        new("member.shutdown-lsn", TakeoverPurpose.ManualFailover, LacksShutdownCheckpoint),
         // A standby that confirms every commit has them all, although its report can be older than the primary's.
         new("member.lag", TakeoverPurpose.Switchover,
             static (state, member) => state.Sync.Quorum == 0 && IsSynchronous(state, member) ? null : Lags(state, member), ObstacleKind.Lag),
@@ -47,7 +48,7 @@ internal static class TakeoverChecks
         || (state.Leadership is not Led && Fitness.AcceptsDataLoss(state, member.Name)
             && member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.RestoreHangs))
             ? null
-            : "PostgreSQL is not running";
+            : member.Fence is null ? "PostgreSQL is not running" : "PostgreSQL is not running, because the member is manually fenced";
 
     private static string? IsNoReplica(ClusterState state, Member member) =>
         member.Report.Role != PostgresRole.Replica && !IsStartedByRequest(state, member) ? "the member is not a replica yet" : null;
@@ -81,6 +82,10 @@ internal static class TakeoverChecks
         Fitness.Refusal(state, member.Name, member.Report.Incarnation) ?? (state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
             ? SupersedingRules.Refusal(state, state.Vacancy, stand) ?? Lineages.Unexplained(state, stand)
             : null);
+
+    private static string? LacksShutdownCheckpoint(ClusterState state, Member member) => state.Vacancy?.Stands.GetValueOrDefault(member.Name) is { } stand
+        ? ElectionRules.ShutdownRefusal(state, state.Vacancy, stand)?.Why.Sentence
+        : null;
 
     private static bool IsSynchronous(ClusterState state, Member member) => state.Sync.Contains(member.Name, member.Report.Incarnation);
 

@@ -194,9 +194,11 @@ public static class Situations
         }
         if (NextSteps.HasNoWinner(state, vacancy))
         {
-            reasons.Add(state.Restored is null
-                ? "no candidate is eligible, and the election stays open. If possible, start the member with the newest data"
-                : "the cluster waits until an operator keeps or undoes the restore");
+            Member? starting = state.Members.Values.FirstOrDefault(member => !vacancy.Declines.ContainsKey(member.Name)
+                && member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Starting } && !state.IsNonVoter(member.Name));
+            reasons.Add(state.Restored is not null ? "the cluster waits until an operator keeps or undoes the restore"
+                : starting is not null ? $"no candidate is eligible yet. {starting.Name} is starting and may have the newest data, so wait for it if you can"
+                : "no candidate is eligible, and the election stays open. If possible, start the member with the newest data");
             return (SituationKind.NobodyEligible, headline);
         }
         return (SituationKind.ElectionOpen, headline);
@@ -209,7 +211,7 @@ public static class Situations
         {
             if (events[i].Event is not ElectionFruitless fruitless || fruitless.Vacancy != vacancy.Id) continue;
             CandidateVerdict? verdict = fruitless.Refusals.FirstOrDefault(refused => refused.Node == node);
-            return verdict is null ? "" : $"; not eligible: {verdict.Reason}";
+            return verdict is null || (verdict.Rule == VerdictRule.Narrowed && vacancy.Candidate is null) ? "" : $"; not eligible: {verdict.Reason}";
         }
         return "";
     }

@@ -1,3 +1,4 @@
+using Patroni.Raft.Api.Handover;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Decisions;
@@ -228,6 +229,22 @@ public sealed class WayOutTests
         Assert.Null(RevertRules.Missing(during));
         Assert.Null(HandRestoreRules.Problem(during));
         Assert.NotNull(RevertRules.Missing(world with { Action = new() { ExchangesData = true } }));
+    }
+
+    [Fact]
+    public void A_failover_to_a_member_without_the_shutdown_checkpoint_is_refused_before_it_is_requested()
+    {
+        cluster = TestCluster.Led("a", "b", "c").Upgraded();
+        cluster.Renew(Fork);
+        cluster.Accept(new ReleaseLeader(cluster.Lease.Epoch, A, VacancyReason.Shutdown, "", new(Fork), null));
+        cluster.Accept(cluster.Stand("b", Fork - (4 << 20)));
+        cluster.Accept(cluster.Decline("c", "no data"));
+
+        HandoverPlan Plan(bool acceptsLoss) =>
+            HandoverPlanner.Plan(cluster.State, new HandoverBody(null, B, null) { AcceptsDataLoss = acceptsLoss }, isFailover: true, DateTimeOffset.UnixEpoch);
+        Assert.Contains("--accept-data-loss", Assert.IsType<HandoverPlan.Refused>(Plan(false)).Reason);
+        Assert.IsType<HandoverPlan.Accepted>(Plan(true));
+        FollowAdviceFor(B);
     }
 
     private void ReportRestore() => cluster.Accept(new TouchMember(B, TestCluster.Report("b", 3) with
