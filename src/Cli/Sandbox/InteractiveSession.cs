@@ -53,7 +53,8 @@ internal static class InteractiveSession
             {
                 if (down.TryAdd(node, Stopwatch.StartNew()))
                 {
-                    terminal.Error.WriteLine($"{node.Name} is down. The sandbox will restart {node.Name} when another node is the primary.");
+                    terminal.Error.WriteLine($"{node.Name} is down. The sandbox will restart {node.Name} when another node is the primary, "
+                        + "or after twice the ttl.");
                 }
                 else if (await cluster.PrimaryAsync() is not null || down[node].Elapsed > 2 * cluster.Plan.Settings.Ttl)
                 {

@@ -20,7 +20,14 @@ internal static class SandboxHost
         string? error = null;
         Task work = UseDirectoryAsync(terminal, binDirectory, (directory, programs) =>
         {
-            var plan = new ClusterPlan(directory, settings, programs, transport);
+            HashSet<string> shown = [];
+            var plan = new ClusterPlan(directory, settings, programs, transport)
+            {
+                Warn = warning =>
+                {
+                    if (shown.Add(warning)) terminal.Error.WriteLine($"Warning: {warning}");
+                },
+            };
             return test?.RunAsync(plan, stop.Token) ?? InteractiveSession.RunAsync(plan, terminal, stop.Token);
         }, stop.Token);
         if (await Task.WhenAny(work, interrupts.Received) != work) await stop.CancelAsync();

@@ -14,7 +14,7 @@ internal sealed class SandboxProject : IDisposable
         Root = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), Path.GetRandomFileName()[..6])).FullName;
         File.CreateSymbolicLink(Path.Combine(Root, "patroni-raft"), Product.Program);
         File.WriteAllText(Path.Combine(Root, "dcs.yml"), ManualBlocks.Of("sandbox.md", "yaml").Single());
-        File.WriteAllText(Path.Combine(Root, "async.yml"), "ttl: 5\n");
+        File.WriteAllText(Path.Combine(Root, "async.yml"), "ttl: 5\npostgresql: {parameters: {shared_buffers: 32GB, huge_pages: on, wrok_mem: 1MB}}\n");
     }
 
     public string Root { get; }

@@ -11,7 +11,10 @@ using Patroni.Raft.StateMachine.Sites;
 namespace Patroni.Raft.Cli.Sandbox.Cluster;
 
 /// <summary>What all clusters of one sandbox have in common.</summary>
-internal sealed record ClusterPlan(SandboxDirectory Directory, SandboxSettings Settings, string BinDirectory, string Transport);
+internal sealed record ClusterPlan(SandboxDirectory Directory, SandboxSettings Settings, string BinDirectory, string Transport)
+{
+    public Action<string>? Warn { get; init; }
+}
 
 /// <summary>A three-node cluster on loopback ports. Disposing the cluster kills its processes and deletes its files.</summary>
 internal sealed class SandboxCluster : IDisposable
@@ -52,9 +55,11 @@ internal sealed class SandboxCluster : IDisposable
         foreach (SandboxNode node in Nodes) node.StartAgent();
         try
         {
-            return await Poll.ForAsync("a primary with two streaming standbys", Patience, () => Nodes.FirstOrDefault(static node => !node.HasAgent) is { } dead
+            SandboxNode primary = await Poll.ForAsync("a primary with two streaming standbys", Patience, () => Nodes.FirstOrDefault(static node => !node.HasAgent) is { } dead
                 ? throw new IOException($"The agent of {dead.Name} exited during the bootstrap. Its log ends with:\n{dead.LogTail()}")
                 : HealthyPrimaryAsync(), cancellation);
+            await ReportIgnoredParametersAsync(primary, cancellation);
+            return primary;
         }
         catch (TimeoutException e)
         {
@@ -81,18 +86,8 @@ internal sealed class SandboxCluster : IDisposable
     /// <summary>Requests a switchover to any standby. Returns the reason for a refusal, or null.</summary>
     public async Task<string?> SwitchOverAsync(SandboxNode primary, CancellationToken cancellation)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, primary.ApiUrl + "/switchover")
-        { Content = new StringContent($$"""{"leader": "{{primary.Name}}"}""", Encoding.UTF8, "application/json") };
-        request.Headers.Authorization = new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{ApiUser}:{Password}")));
-        try
-        {
-            using HttpResponseMessage response = await http.SendAsync(request, cancellation);
-            return response.IsSuccessStatusCode ? null : (await response.Content.ReadAsStringAsync(cancellation)).Trim();
-        }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException && !cancellation.IsCancellationRequested)
-        {
-            return ErrorText.Of(e);
-        }
+        (bool succeeded, string body) = await PostAsync(primary, "/switchover", $$"""{"leader": "{{primary.Name}}"}""", cancellation);
+        return succeeded ? null : body;
     }
 
     /// <summary>The nodes in the same site. Without <c>--sites</c>, each node is a site of its own.</summary>
@@ -121,6 +116,32 @@ internal sealed class SandboxCluster : IDisposable
         Network.Dispose();
         http.Dispose();
         foreach (SandboxNode node in Nodes) node.Dispose();
+    }
+
+    private async Task<(bool Succeeded, string Body)> PostAsync(SandboxNode node, string path, string json, CancellationToken cancellation)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, node.ApiUrl + path) { Content = new StringContent(json, Encoding.UTF8, "application/json") };
+        request.Headers.Authorization = new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{ApiUser}:{Password}")));
+        try
+        {
+            using HttpResponseMessage response = await http.SendAsync(request, cancellation);
+            return (response.IsSuccessStatusCode, (await response.Content.ReadAsStringAsync(cancellation)).Trim());
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        {
+            return (false, ErrorText.Of(e));
+        }
+    }
+
+    /// <summary>Only the installed PostgreSQL knows which of the user's parameters it refuses.</summary>
+    private async Task ReportIgnoredParametersAsync(SandboxNode node, CancellationToken cancellation)
+    {
+        if (await PostAsync(node, "/raft/inspection", """{"full": true}""", cancellation) is not (true, var body)) return;
+        foreach (JsonNode? finding in JsonNode.Parse(body)?["findings"]?.AsArray() ?? [])
+        {
+            if ((string?)finding?["check"] == "configuration" && (string?)finding["message"] is { } message
+                && message.IndexOf("postgresql.parameters", StringComparison.Ordinal) is >= 0 and var start) Plan.Warn?.Invoke(message[start..]);
+        }
     }
 
     private async Task<SandboxNode?> HealthyPrimaryAsync()

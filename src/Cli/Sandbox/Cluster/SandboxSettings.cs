@@ -76,7 +76,7 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
             [
                 .. ignored.Select(static warning => $"Warning: {warning}"),
                 .. omitted.Count == 0 ? [] : new[] { $"Note: The sandbox does not use {string.Join(", ", omitted)}." },
-                .. reduced.Count == 0 ? [] : new[] { $"Note: Three servers share this machine, so the sandbox reduces {string.Join(", ", reduced)}." },
+                .. reduced.Count == 0 ? [] : new[] { $"Note: Three servers share this machine, so the sandbox changes {string.Join(", ", reduced)}." },
             ],
         };
     }
