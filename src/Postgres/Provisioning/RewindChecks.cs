@@ -39,7 +39,7 @@ internal static class RewindChecks
 
     private sealed record SourceFile(long Size, string TablespaceLocation, bool IsDirectory);
 
-    /// <summary>Changes nothing. Returns the obstacle with its remedy, the most bytes by which the data can grow, and whether the leader has a socket.</summary>
+    /// <summary>Changes nothing. Returns the obstacle with its remedy, the largest possible growth in bytes, and whether the leader has a socket.</summary>
     internal static async Task<(string? Obstacle, long Growth, bool HasSocket)> RunAsync(
         PostgresAddress leader, PostgresSettings settings, Action<string>? stalled, Action<Exception> failed, CancellationToken cancellation)
     {
