@@ -48,6 +48,7 @@ internal sealed class ActionExecutor(World world, SimNode node)
     {
         running = null;
         ActionKind kind = mine.Action.Kind;
+        node.Requests = node.Requests.After(kind, failure, null, node.LocalMs);
         node.Core.Step(new Ended(new(kind, failure is null, failure ?? "", node.LocalMs, mine.Context)));
         world.Trace.Add(world.Now, node.Name.Value, failure is null ? $"{kind} is done" : $"{kind} failed: {failure}");
         if (failure is not null) world.Archive.Disturbed($"{kind} failed on {node.Name}: {failure}");

@@ -24,7 +24,8 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         StartPrimaryAction => Start(true, null, null),
         StartStandbyAction start => Start(false, start.Upstream, start.Mark),
         PromoteAction promote => Promote(promote.Epoch, promote.Skips),
-        FollowAction follow => Follow(follow.Upstream, follow.Mark),
+        FollowAction follow => Follow(follow.Upstream, follow.Mark, follow.EndsDelay),
+        RestoreAction => RestoreBackup(),
         ReconfigureAction change => Reconfigure(change),
         StopAction => Stop(),
         RestartAction restart => Restart(restart),
@@ -46,6 +47,7 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
     {
         Pg.Special = new UnfinishedData(UnfinishedWork.Initialization);
         yield return Ms(300, 2000);
+        while (node.Mishap == Mishap.SlowInitdb) yield return 500;
         if (world.StepFails())
         {
             Fail("initdb failed");
@@ -158,9 +160,10 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         }
     }
 
-    private IEnumerable<int> Follow(NodeName? upstream, FollowMark? mark)
+    private IEnumerable<int> Follow(NodeName? upstream, FollowMark? mark, bool endsDelay)
     {
         yield return Ms(5, 80);
+        if (endsDelay && node.Mishap == Mishap.ApplyDelay) node.Mishap = Mishap.None;
         if (mark is not null)
         {
             Pg.FollowMark = mark;
@@ -340,6 +343,17 @@ internal sealed class ActionSteps(World world, SimNode node, ActionLimits limits
         Pg.IsRuined = hadEnded;
         Pg.Sync.CopyFrom(from.Pg.Sync);
         Pg.FollowMark = mark;
+    }
+
+    /// <summary>A replica creation method with <c>no_leader</c>.</summary>
+    private IEnumerable<int> RestoreBackup()
+    {
+        world.Oracle.CheckNoProcesses(node, "a backup is restored");
+        if (Pg.HasData) throw new InvariantViolation("y", $"a backup is restored over the data of {node.Name}");
+        Pg.Special = new UnfinishedData(UnfinishedWork.Clone);
+        yield return Ms(300, 2000);
+        if (world.Backup is { } backup) Pg.Adopt(backup, node.State.SystemIdentifier);
+        else Fail("the backup repository does not answer");
     }
 
     private IEnumerable<int> CopyRemote()

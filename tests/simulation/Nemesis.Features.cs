@@ -26,7 +26,8 @@ internal sealed partial class Nemesis
     {
         foreach (SimNode node in world.Nodes.Where(node => !node.File.WantsVote && node != world.Log.Leader))
         {
-            if (world.Log.State.Peers.GetValueOrDefault(node.Name) is { IsNonVoter: false } peer)
+            if (world.Log.State.Peers.GetValueOrDefault(node.Name) is { IsNonVoter: false } peer
+                && !world.Log.State.Sync.Standbys.Any(standby => standby.Node == node.Name))
                 node.Post(new RegisterPeer(peer with { IsNonVoter = true }) { SetsVote = true });
         }
     }

@@ -77,7 +77,8 @@ internal sealed partial class Nemesis
         branch.End += 2;
         Run(RestoreReplicasParameters.Kind, $$"""{"timeline":{{timeline.Value}}}""", _ => Operate(), () =>
         {
-            (primary.RestoredCopy, primary.Request) = (new(branch, branch.End), NodeRequest.Restart);
+            primary.RestoredCopy = new(branch, branch.End);
+            primary.Request = NodeRequest.Restart;
             primary.Wake();
         });
     }

@@ -23,7 +23,7 @@ internal sealed partial class Nemesis
         switch (Plot)
         {
             case Plot.FormedAnew: LoseTheQuorum(); break;
-            case Plot.LateStands: HandOver(); break;
+            case Plot.LateStands or Plot.Poolers: HandOver(); break;
             case Plot.EarlyRejoins: CutOffUntilAnotherIsPromoted(); break;
             case Plot.DeafReplicas: Deafen(); break;
             case Plot.Promises: Betray(); break;
@@ -164,6 +164,7 @@ internal sealed partial class Nemesis
     /// <summary>Somebody was elected: the quorum may be lost before anybody hears of a promotion.</summary>
     public void Elected(NodeName winner)
     {
+        if (winnerMishap is { } mishap) (world.NodeOf(winner)!.Mishap, winnerMishap) = (mishap, null);
         if (Plot is Plot.Standbys or Plot.Feeds or Plot.Copies && !over && world.Rng.Chance(0.3))
             world.After(world.Rng.Between(0, 1500), () => { if (!over) Crash(world.NodeOf(winner)!); });
         if (!over && winner == promotedAgain?.Name && spare is { } other)

@@ -41,8 +41,9 @@ internal sealed partial class Nemesis(World world)
         pace = world.Rng.Between(1, 6) / 2.0;
         world.ActionFailures = world.Rng.Chance(0.5) ? 0.05 : 0;
         if (Plot is Plot.Stalls or Plot.StandbyStalls or Plot.CatchUp or Plot.Operations or Plot.SiteOperations or Plot.Upgrades or Plot.WaysOut
-            or Plot.Sites || world.Archive.IsOn)
+            or Plot.Sites or Plot.Mishaps || world.Archive.IsOn)
             (world.LossRate, world.SlowProposals, world.ActionFailures) = (0, 0, 0);
+        if (Plot == Plot.Mishaps) HinderBootstrap();
         // Most worlds are left alone until they have a primary; the others have to form under fire.
         bool patient = world.Rng.Chance(0.75);
         if (patient) AwaitPrimary();
@@ -76,6 +77,11 @@ internal sealed partial class Nemesis(World world)
         if (world.Archive.IsOn)
         {
             ActSlowly();
+            return;
+        }
+        if (Plot == Plot.Mishaps)
+        {
+            CauseMishap();
             return;
         }
         if (Plot == Plot.WaysOut)

@@ -13,6 +13,8 @@ internal sealed class NodeFile
 {
     private readonly SimNode node;
     private long number;
+    private (bool NoSync, bool NoFailover) implied;
+    private (NodeTraits Traits, string Json)? written;
 
     public NodeFile(World world, SimNode node)
     {
@@ -20,9 +22,13 @@ internal sealed class NodeFile
         Traits = new()
         {
             RestoresFromArchive = world.Archive.IsOn,
+            RestoresWithoutLeader = world.Options.Plot == Plot.Mishaps,
+            Poolers = world.Options.Plot == Plot.Poolers ? [PoolerKeeper.Name] : [],
+            ResumeTimeoutMs = 15_000,
             FailoverPriority = world.Rng.Chance(0.1) ? world.Rng.Between(1, 3) : 1,
             // Two members must want to remove their data at once before an ignored turn shows.
-            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades or Plot.Sites)
+            UsePgRewind = (!world.Rng.Chance(0.15) | world.Options.Plot is Plot.SecondSite or Plot.SiteOperations or Plot.Upgrades or Plot.Sites
+                    or Plot.Mishaps)
                 && world.Options.Mutation != Mutation.RecloneTurnIgnored,
             RemoveDataOnRewindFailure = world.Rng.Chance(0.3),
             RemoveDataOnDivergedTimelines = world.Rng.Chance(0.6) || world.Options.Mutation == Mutation.RecloneTurnIgnored,
@@ -47,12 +53,24 @@ internal sealed class NodeFile
         Traits = Traits with { FailoverPriority = rng.Between(1, 3) };
         if (world.Nodes.Count < 2) return;
         WantsVote = rng.Chance(0.75);
-        if (!WantsVote || rng.Chance(0.25)) tags["nosync"] = true;
-        if (!WantsVote || rng.Chance(0.15)) Traits = Traits with { FailoverPriority = 0 };
+        if (rng.Chance(0.25)) tags["nosync"] = true;
+        if (rng.Chance(0.15)) Traits = Traits with { FailoverPriority = 0 };
         if (rng.Chance(0.1)) Traits = Traits with { NoStream = true };
         else if (rng.Chance(0.4)) Traits = Traits with { ReplicateFrom = new($"n{rng.Between(1, world.Options.DataNodes)}") };
         if (Traits.NoStream) tags["nostream"] = true;
         if (Traits.ReplicateFrom is { } upstream) tags["replicatefrom"] = upstream.Value;
+    }
+
+    /// <summary>Adds the tags that the core derives from the node's vote, as the agent does before each decision.</summary>
+    public void ImplyTags()
+    {
+        (bool NoSync, bool NoFailover) due = NonVoterRules.ImpliedTags(node.State, node.Name, WantsVote);
+        if (due == implied) return;
+        (NodeTraits traits, string json) = written ??= (Traits, TagsJson);
+        JsonNode tags = JsonNode.Parse(json)!;
+        if (due.NoSync) tags["nosync"] = true;
+        if (due.NoFailover) tags["nofailover"] = true;
+        (implied, Traits, TagsJson) = (due, due.NoFailover ? traits with { FailoverPriority = 0 } : traits, tags.ToJsonString());
     }
 
     public NodeTraits Traits { get; private set; }

@@ -391,6 +391,7 @@ internal sealed class Oracle(World world)
                 + $"{(state.IsStandbyCluster ? "follows" : "does not follow")} it";
         if (!led.Checkpointed) return "the leader's checkpoint is not recorded";
         if (state.Handover is not null) return "a switchover is pending";
+        if (world.IsPoolerPaused || state.HeldClients is not null) return $"the pooler is {(world.IsPoolerPaused ? "paused" : "recorded as paused")}";
         if (state.Operation is { } operation)
             return $"{operation.Kind} waits in step {operation.Step.Name} for {OperationRules.WaitsFor(operation, new(state, 1_700_000_000_000 + world.Now))}";
         if (state.Upgrade is { IsFinished: false }) return "the major upgrade is not finished";

@@ -86,6 +86,8 @@ internal sealed class PgModel(World world, SimHost host)
     public bool HasProcesses => State != Processes.None;
     public bool IsHung => (world.Now < HungUntil || host.DataDisk.Hangs || Stall == StallFault.AllStopped)
         && State is Processes.Standby or Processes.Primary or Processes.Stopping;
+    /// <summary>Whether the agent's queries succeed.</summary>
+    public bool Answers => State is Processes.Primary or Processes.Standby && !IsHung && host.Mishap != Mishap.LoginRefused;
     /// <summary>Whether something of it can commit. A hung one can: it may go on at any instant.</summary>
     public bool IsWritable => State == Processes.Primary || (WasWritable && State is Processes.Stopping or Processes.Orphans);
 
@@ -106,6 +108,7 @@ internal sealed class PgModel(World world, SimHost host)
     public void Adopt(Wal wal, ulong systemIdentifier)
     {
         Archiver.Replaced(wal);
+        if (host.Mishap == Mishap.WalRemoved) host.Mishap = Mishap.None;
         Special = null;
         Incarnation = new(world.Rng.Next() | 1);
         SystemIdentifier = systemIdentifier;
@@ -257,6 +260,8 @@ internal sealed class PgModel(World world, SimHost host)
         PromoteAt = long.MaxValue;
         HungUntil = 0;
         ReadyAt = world.Now + world.Rng.Between(20, 250) + (crashed ? world.Rng.Between(0, 1500) : 0);
+        if (host.Mishap == Mishap.LongRecovery) ReadyAt += 70_000;
+        if (host.Mishap == Mishap.LowLimits) host.Mishap = Mishap.None;
         // Crash recovery reads all local WAL before anything else; a standby opens at its minimum recovery point, maybe far behind it.
         Replayed = asPrimary || crashed ? Wal.Length : Math.Min(Wal.Length, Math.Max(MinRecovery, Wal.Length - world.Rng.Between(0, 30)));
         EndIsKnown = false;
@@ -331,7 +336,7 @@ internal sealed class PgModel(World world, SimHost host)
         Replayed = Wal.Of(Wal.Branch, Replayed).Incomplete?.End ?? Replayed;
         if (Replayed == whole) EndIsKnown = true;
         bool was = IsStreaming;
-        IsStreaming = EndIsKnown && !IsRuined && !restores && Upstream is { } name
+        IsStreaming = EndIsKnown && !IsRuined && !restores && !host.Mishap.StopsStreaming() && Upstream is { } name
             && From(name, slow ? world.Options.Plot == Plot.Standbys && world.Rng.Chance(0.85) ? 0 : 1 : world.Rng.Between(1, 40));
         if (world.Rng.Chance(0.02)) (MinRecovery, MinRecoveryTimeline) = (Replayed, Wal.Of(Wal.Branch, Replayed).Timeline);
         IsReverted &= !(IsStreaming && (Incarnation != revertedIncarnation || HasCaughtUp));
@@ -350,6 +355,7 @@ internal sealed class PgModel(World world, SimHost host)
 
     private void Promote()
     {
+        if (host.Mishap is Mishap.LowLimits or Mishap.ApplyDelay) throw new InvariantViolation("mishap", $"{host.Name} is promoted with {host.Mishap}");
         PromoteAt = long.MaxValue;
         Wal = Wal.Whole;
         Replayed = Wal.Length;
@@ -466,6 +472,7 @@ internal sealed class PgModel(World world, SimHost host)
     public DataView Data()
     {
         if (Special is { } special) return special;
+        if (host.Mishap is Mishap.DataUnreadable or Mishap.DirectoryTaken) return new UnusableData($"{host.Mishap}");
         TimelineId timeline = MinRecoveryTimeline > CheckpointTimeline ? MinRecoveryTimeline : CheckpointTimeline;
         bool clean = !HasProcesses && Control is ControlState.ShutDown or ControlState.ShutDownInRecovery;
         bool standby = HasProcesses ? !WasWritable && StandbySignal : StandbySignal || Control is ControlState.InRecovery or ControlState.ShutDownInRecovery;
@@ -497,6 +504,8 @@ internal sealed class PgModel(World world, SimHost host)
     private ServerView Answer(long localSinceMs)
     {
         if (IsHung) return new ServerUnresponsive(localSinceMs);
+        if (State is Processes.Primary or Processes.Standby && !Answers)
+            return new ServerRefusing(WasWritable ? PostgresRole.Primary : PostgresRole.Replica, "28P01", "password authentication failed", localSinceMs);
         return State switch
         {
             Processes.None => new ServerStopped(),
@@ -551,6 +560,10 @@ internal sealed class PgModel(World world, SimHost host)
     private StandbyServer Standby(Wal seen) =>
         new(seen.Timeline, KnownEnd().As<ProvenEnd>(), Wal.LsnOf(Replayed).As<ReplayEnd>(), Upstream, IsStreaming, seen.Branch.History)
         {
+            LowLimits = host.Mishap == Mishap.LowLimits ? "max_connections" : "",
+            AppliesLate = host.Mishap == Mishap.ApplyDelay,
+            MissingSegment = host.Mishap is Mishap.WalRemoved or Mishap.RemoteWalRemoved ? "000000010000000000000001" : "",
+            SlotProblem = host.Mishap == Mishap.RemoteSlotInUse ? "the slot is active" : "",
             Refused = EndIsKnown && !IsStreaming && Wal.Incomplete is not null ? Wal.End : null,
             NextRecordEnd = Wal.Incomplete is { } record ? Wal.LsnOf(world.Breaks(Mutation.RecordLengthGuessed) ? record.Start + 256 : record.End) : null,
         };

@@ -89,4 +89,8 @@ internal enum Plot
     Features,
     /// <summary>The seed enumerates a <see cref="SiteCase"/>: one site is lost, or one link between two sites is cut, and the fault stays in place.</summary>
     Sites,
+    /// <summary>One <see cref="Mishap"/> at a time stays in place. The affected node must name it, and the cluster must keep serving.</summary>
+    Mishaps,
+    /// <summary>Switchovers pause a pooler, among all random faults.</summary>
+    Poolers,
 }

@@ -29,9 +29,10 @@ internal sealed class RemoteLook(World world, SimNode node)
             isUnderWay = false;
             if (!node.AgentUp || node.Life != life) return;
             RemoteSite remote = world.Remote!;
+            ulong system = remote.SystemIdentifier + (node.Mishap == Mishap.RemoteReplaced ? 2u : 0);
             Sight = remote.IsCutFrom(node)
                 ? null
-                : new(remote.SystemIdentifier, remote.Wal.Timeline, remote.Wal.End, remote.Wal.Branch.History, remote.IsWritable, epoch, node.LocalMs);
+                : new(system, remote.Wal.Timeline, remote.Wal.End, remote.Wal.Branch.History, remote.IsWritable, epoch, node.LocalMs);
             Check = new(askedMs, Sight is { IsWritable: true }, Sight is null ? "timed out" : "");
             node.Wake();
         }));

@@ -77,6 +77,7 @@ internal abstract class SimHost
     public bool IsConnected => AgentUp && InGroup && CanSend && !CannotReceive;
 
     public bool HostUp { get; private set; } = true;
+    public Mishap Mishap { get; set; }
     public bool AgentUp { get; private set; }
     /// <summary>Changes whenever the agent starts or dies, so that nothing that one life of it began reaches a later one.</summary>
     public int Life { get; private set; }

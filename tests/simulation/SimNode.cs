@@ -31,6 +31,7 @@ internal sealed class SimNode : SimHost
     private readonly MarkKeeper marks;
     private readonly CheckpointKeeper checkpoints;
     private readonly SelfReport report;
+    private readonly PoolerKeeper poolers;
     private bool turnDue;
     private bool fencing;
     private bool isSilenced;
@@ -53,6 +54,7 @@ internal sealed class SimNode : SimHost
         marks = new(world, this);
         checkpoints = new(world, this);
         report = new(world, this);
+        poolers = new(world, this);
         Promises = new(world, this);
         Broken = new(world, this);
         Watchdog = new(world, this);
@@ -78,7 +80,13 @@ internal sealed class SimNode : SimHost
     /// <summary>Whether the agent was told to end.</summary>
     public bool ShutdownRequested { get; set; }
     /// <summary>What an operator asked of the node.</summary>
-    public NodeRequest Request { get; set; }
+    public NodeRequest Request
+    {
+        get => Requests.Observation.Kind;
+        set => Requests = value == NodeRequest.Reinitialize ? Requests.AskClone(fromLeader: false)
+            : Requests.AskRestart(null, RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null) ?? Requests;
+    }
+    public RequestTracker Requests { get; set; } = RequestTracker.None;
     /// <summary>The restored data with which the requested restart comes back.</summary>
     public Wal? RestoredCopy { get; set; }
 
@@ -106,7 +114,7 @@ internal sealed class SimNode : SimHost
         if (AgentUp || !HostUp) return;
         BeginLife();
         turnDue = fencing = ShutdownRequested = false;
-        Request = NodeRequest.None;
+        Requests = RequestTracker.None;
         (LastDecision, isSilenced) = (null, true);
         inFlight.Clear();
         Proposer = world.Rng.Next() >> 1;
@@ -122,10 +130,11 @@ internal sealed class SimNode : SimHost
         remote.Forget();
         marks.Forget();
         Upgrade.Forget();
+        poolers.Forget();
         Pg.Restorer.Forget();
         checkpoints.Preparation = null;
         Promises.Restore();
-        Core = new(Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
+        Core = new(Identity.Name, Proposer, Guard.Lease is { } left ? NodeMemory.Empty.Restore(left) : NodeMemory.Empty);
         if (Arming.BeginsArmed(Guard.Lease)) Arm(true);
         Log.Recover();
         world.Trace.Add(world.Now, Name.Value, $"agent starts at entry {Log.Applied}");
@@ -151,6 +160,7 @@ internal sealed class SimNode : SimHost
     private void Turn()
     {
         Hypervisor.ClocksAreRead();
+        if (world.Options.Plot == Plot.Features && HasPostgres) File.ImplyTags();
         if (Upgrade.HasSwitched && executor.Running is null) Renew();
         if (HasPostgres && Log.IsCurrent && File.Show(IsBusy) is { } change) executor.Begin(change, ActionContexts.ContextOf(State));
         NodeObservation seen = Broken.Look(Look(LocalMs));
@@ -163,6 +173,7 @@ internal sealed class SimNode : SimHost
         if (HasPostgres) LastDecision = decision;
         isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
         Carry(Broken.Say(seen, output));
+        Requests = Requests.Settle(output.View!.Report.State, State.Leader == Name, AnswersAsPrimary, seen.Server is PrimaryServer or StandbyServer, "");
         ArmTimer(output.WakeAtMs);
     }
 
@@ -179,10 +190,21 @@ internal sealed class SimNode : SimHost
         if (ended is not null) Core.Step(new Ended(ended));
     }
 
+    /// <summary>The node as its configuration file describes it.</summary>
+    private (NodeName Name, string Address, PeerKind Kind) Identity => Mishap switch
+    {
+        Mishap.NameTaken => (Name, "elsewhere:7000", Kind),
+        Mishap.KindChanged => (Name, $"{Name}:7000", PeerKind.Witness),
+        Mishap.Renamed => (new("other"), $"{Name}:7000", Kind),
+        Mishap.SlotTaken => (new(Name.Value.ToUpperInvariant()), "elsewhere:7000", Kind),
+        Mishap.NameUnusable => (new("walreceiver"), "elsewhere:7000", Kind),
+        _ => (Name, $"{Name}:7000", Kind),
+    };
+
     private NodeObservation Look(long now) => new()
     {
-        Self = Name,
-        Kind = Kind,
+        Self = Identity.Name,
+        Kind = Identity.Kind,
         NowMs = now,
         UnixNowMs = WallClock,
         State = State,
@@ -195,8 +217,9 @@ internal sealed class SimNode : SimHost
         Report = report.Now(),
         Raft = new()
         {
-            Address = $"{Name}:7000",
-            Own = new(Name, $"{Name}:7000", $"http://{Name}:8008", Kind)
+            Address = Identity.Address,
+            NewerGeneration = Mishap == Mishap.Superseded ? State.Generation + 1 : 0,
+            Own = new(Identity.Name, Identity.Address, $"http://{Name}:8008", Identity.Kind)
             { Site = HasPostgres || State.FeatureLevel < FeatureLevels.CrossSiteLevel ? null : world.Options.Sites?.SiteOf(Name) },
             Timers = Log.Clock,
             LeadsGroup = Log.BelievesToLead,
@@ -207,7 +230,7 @@ internal sealed class SimNode : SimHost
         {
             GuardMissingSinceMs = Guard.MissingSinceMs is { } since ? Math.Max(since, startedMs) : null,
             GuardProblem = "none can be started",
-            WatchdogProblem = Watchdog.Problem,
+            WatchdogProblem = Mishap == Mishap.NoWatchdog ? "there is no device" : Watchdog.Problem,
             IsArmed = MayBeWritable,
         },
         Failsafe = new()
@@ -219,6 +242,8 @@ internal sealed class SimNode : SimHost
         Directory = new()
         {
             IsManaged = Pg.IsManaged,
+            Taken = Mishap == Mishap.DirectoryTaken ? "another host uses the data directory" : null,
+            Problem = Mishap == Mishap.DirectoryUnowned ? "the owner file cannot be written" : null,
             PromotionMark = Pg.HasData ? Pg.Mark : null,
             FollowMark = Pg.HasData ? Pg.FollowMark : null,
             DiskProbe = DataDisk.Probe(startedMs),
@@ -233,7 +258,12 @@ internal sealed class SimNode : SimHost
             Interrupts = executor.Running is PromoteAction && Pg.PromoteAt != long.MaxValue,
         },
         Slots = new() { All = Pg.Slots.Look(), Horizons = horizons.Latest },
-        Bootstrap = new() { ConfigJson = world.Options.BootstrapConfigJson, ExpectedPeers = world.Nodes.Count },
+        Bootstrap = new()
+        {
+            ConfigJson = world.Options.BootstrapConfigJson,
+            ConfigProblem = Mishap == Mishap.BadDynamicFile ? "patroni.dynamic.json is damaged" : null,
+            ExpectedPeers = world.Nodes.Count,
+        },
         Remote = new() { Sight = remote.Sight, Check = remote.Check },
         Agent = new()
         {
@@ -243,14 +273,11 @@ internal sealed class SimNode : SimHost
             RestartMs = RestartMs,
             Clocks = ReadClocks(now),
         },
-        Request = new()
-        {
-            Kind = Request,
-            Restored = Request == NodeRequest.Restart && RestoredCopy is { } copy ? new(Pg.SystemIdentifier, copy.Timeline, copy.Branch.History) : null,
-        },
+        Request = Requests.Observation,
+        Poolers = poolers.Work,
         Sync = new()
         {
-            Names = Pg.State is Processes.Primary or Processes.Standby && !Pg.IsHung ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
+            Names = Pg.Answers ? new(Pg.Sync.Names.ToString(), Pg.Sync.IsManaged) : null,
             Contacts = reach.TakeContacts(),
             IsReaching = reach.IsUnderWay,
         },
@@ -330,6 +357,8 @@ internal sealed class SimNode : SimHost
     {
         Command command = proposal.Command;
         if (!AgentUp || IsFrozen || command is StandForElection { Vacancy: var vacancy } && !Promises.TryStand(vacancy) || !inFlight.Add(command)) return false;
+        if (Mishap.IsWrongIdentity() && Log.IsCurrent)
+            throw new InvariantViolation("mishap", $"{Name} has the identity {Identity}, and proposes {command}");
         if (command is StandForElection stand) world.Oracle.Standing(this, proposal.Id, stand);
         if (command is ReleaseLeader)
         {
@@ -369,8 +398,11 @@ internal sealed class SimNode : SimHost
                 world.Archive.Disturbed($"{Name} is killed");
                 BeginFence(fence.GivesUpStart, ActionContexts.ContextOf(State));
                 break;
-            case RefuseRequest:
-                Request = NodeRequest.None;
+            case RefuseRequest refusal:
+                Requests = Requests.Refuse(refusal.Reason, LocalMs);
+                break;
+            case PreparePoolers or PausePoolers or ResumePoolers:
+                poolers.Execute(effect);
                 break;
             case CancelAction:
                 executor.Cancel();
@@ -379,6 +411,9 @@ internal sealed class SimNode : SimHost
                 KillAgent();
                 // Its service manager starts it again.
                 world.After(world.Rng.Between(1000, 5000), StartAgent);
+                break;
+            case EndAgent { IsError: true } when Mishap.EndsAgent():
+                KillAgent();
                 break;
             case EndAgent { IsError: true }:
                 throw new InvariantViolation("j", $"{Name} ends with an error: {LastDecision?.Reason}");
@@ -415,7 +450,7 @@ internal sealed class SimNode : SimHost
             case LaunchAction launch:
                 if (launch.Action is RewindAction or CloneAction or RemoveDataAction || (launch.Action is RestartAction && Request == NodeRequest.None))
                     world.Archive.Disturbed($"{launch.Action.Kind} on {Name}");
-                if (launch.Action.Fulfils(Request)) Request = NodeRequest.None;
+                Requests = Requests.Before(launch.Action);
                 executor.Begin(launch.Action, ActionContexts.ContextOf(State));
                 break;
             case TurnAgain:
@@ -466,7 +501,10 @@ internal sealed class SimNode : SimHost
             case LookAgain:
                 Wake();
                 break;
-            case ConfirmName or RunCallback or RetryUpstream or AnswerStillStarting or TendWatchdog or LookAtRemoteSlots:
+            case AnswerStillStarting:
+                Requests = Requests.SettleStarting();
+                break;
+            case ConfirmName or RunCallback or RetryUpstream or TendWatchdog or LookAtRemoteSlots:
                 // The models have nothing that these effects would change.
                 break;
             default:

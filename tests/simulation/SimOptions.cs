@@ -246,7 +246,20 @@ internal sealed record SimOptions
                 MomentRate = 0,
                 ChaosMs = 120_000,
             },
-            Plot.Orders => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
+            Plot.Mishaps => options with
+            {
+                BootstrapConfigJson = """{"ttl":10,"loop_wait":2,"retry_timeout":3""" + (seed % 5 == 0 ? "," + RemoteSite.Section[1..] : "}"),
+                DataNodes = 3,
+                Witnesses = 0,
+                Guard = true,
+                Adopts = seed % 5 == 1,
+                RaftTrouble = false,
+                LeaderChurn = false,
+                MomentRate = 0,
+                Synchronous = seed % 5 == 2,
+                ChaosMs = 200_000,
+            },
+            Plot.Orders or Plot.Poolers => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },
             Plot.Slots =>
                 options with

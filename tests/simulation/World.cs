@@ -47,7 +47,7 @@ internal sealed class World
         Operations = new(this);
         Log = new(this);
         Nemesis = new(this);
-        Remote = options.Plot is Plot.SecondSite or Plot.StandbyStalls or Plot.SiteOperations ? new(this) : null;
+        Remote = options.BootstrapConfigJson.Contains("standby_cluster", StringComparison.Ordinal) ? new(this) : null;
         for (int i = 1; i <= options.DataNodes; i++) Add(new(this, new($"n{i}"), PeerKind.Data));
         for (int i = 1; i <= options.Witnesses; i++) Add(new(this, new(i == 1 ? "w" : $"w{i}"), PeerKind.Witness));
     }
@@ -71,6 +71,10 @@ internal sealed class World
     /// <summary>The site that the cluster follows; null in worlds without one.</summary>
     public RemoteSite? Remote { get; }
     public List<SimNode> Nodes { get; } = [];
+    /// <summary>What a restore from the backup repository gives; null while the repository does not answer.</summary>
+    public Wal? Backup { get; set; }
+    /// <summary>Whether the pooler of <see cref="Plot.Poolers"/> holds its clients.</summary>
+    public bool IsPoolerPaused { get; set; }
     public long Now { get; private set; }
 
     /// <summary>Whether a rule is broken on purpose in this run.</summary>
