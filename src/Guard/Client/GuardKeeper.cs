@@ -213,12 +213,10 @@ public sealed partial class GuardKeeper : ILauncher, IDisposable
         GuardClient? old;
         lock (gate) old = client;
         if (old is not null && WhyOutdated(old) is { } outdated) Replace(old, outdated);
-        long logStart = DurableFile.LengthOf(order.LogFile);
         if (Order(new GuardMessage.Launch(order)) is not { } done) return (null, Unanswered);
         if (done.Refusal is { } refusal) return (null, refusal);
-        if (ProcessWatch.TryOpen(done.Pid) is { } watch) return (watch, null);
-        string[] lines = DurableFile.Tail(order.LogFile, 2048, logStart).Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-        return (null, $"PostgreSQL exited as soon as it was started: {lines.LastOrDefault() ?? "it wrote nothing to its log"}");
+        // A postmaster that gives up at once must be handled like any other failed start.
+        return (ProcessWatch.TryOpen(done.Pid) ?? ProcessWatch.OfExited(done.Pid), null);
     }
 
     SignalResult ILauncher.Promote(Postmaster postmaster, PromotionMarkFile mark) => Order(new GuardMessage.Promote(mark)) switch

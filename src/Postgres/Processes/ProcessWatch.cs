@@ -31,6 +31,12 @@ internal sealed unsafe class ProcessWatch : IDisposable
         }
     }
 
+    private ProcessWatch(int pid)
+    {
+        (Pid, pidfd) = (pid, -1);
+        exited.SetResult(default);
+    }
+
     internal int Pid { get; }
     internal ulong StartTicks { get; }
 
@@ -52,6 +58,9 @@ internal sealed unsafe class ProcessWatch : IDisposable
         }
         return new(pid, pidfd, stat.Value.StartTicks);
     }
+
+    /// <summary>Stands for a process that its parent reaped before it could be watched.</summary>
+    internal static ProcessWatch OfExited(int pid) => new(pid);
 
     /// <summary>Signals exactly this process; returns errno, ESRCH after it is gone.</summary>
     internal int Signal(int signal)
