@@ -15,8 +15,11 @@ internal static partial class LenientRequests
 {
     private const int LongestHead = 16 * 1024;
 
-    /// <summary>After this time Kestrel gets the connection as it is, and applies its own limits.</summary>
-    private static readonly TimeSpan HeadLimit = TimeSpan.FromSeconds(3);
+    /// <summary>How long a client may take to send a request's headers.</summary>
+    public static readonly TimeSpan HeadLimit = TimeSpan.FromSeconds(10);
+
+    /// <summary>After this time Kestrel gets a silent connection, and applies its own limits.</summary>
+    private static readonly TimeSpan SilenceLimit = TimeSpan.FromSeconds(3);
 
     /// <summary>Kestrel takes the end of the input for an abort, but a client such as netcat still waits for the response.</summary>
     private static readonly TimeSpan HalfCloseGrace = TimeSpan.FromSeconds(1);
@@ -64,8 +67,9 @@ internal static partial class LenientRequests
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(
             connection.Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested ?? default);
-        limit.CancelAfter(HeadLimit);
+        limit.CancelAfter(SilenceLimit);
         PipeReader input = connection.Transport.Input;
+        bool hasBegun = false;
         try
         {
             while (true)
@@ -77,10 +81,14 @@ internal static partial class LenientRequests
                 bool waits = reads && !end.Success && !read.IsCompleted && !read.IsCanceled && text.Length < LongestHead;
                 input.AdvanceTo(read.Buffer.Start, waits ? read.Buffer.End : read.Buffer.Start);
                 if (!waits) return !reads ? null : end.Success ? text[..(end.Index + end.Length)] : read.IsCompleted ? text : null;
+                if (!hasBegun) limit.CancelAfter(HeadLimit);
+                hasBegun = true;
             }
         }
         catch (Exception error) when (error is OperationCanceledException or IOException)
         {
+            // Kestrel does not see bytes that were already examined, and would take the connection for idle.
+            if (hasBegun) connection.Abort();
             return null;
         }
     }
@@ -88,7 +96,7 @@ internal static partial class LenientRequests
     [GeneratedRegex(@"\n\r?\n")]
     private static partial Regex EndOfHead();
 
-    [GeneratedRegex(@"^\s*(?<method>GET|HEAD|OPTIONS)\s+(?>https?://[^/?\s]*)?(?<target>\S*)(\s+HTTP/0*[01]\.(?<minor>\d+))?\s*$")]
+    [GeneratedRegex(@"^\s*(?<method>GET|HEAD|OPTIONS)\s+(?!https?://\[[^\]\s]*\s)(?>https?://[^/?\s]*)?(?<target>\S*)(\s+HTTP/0*[01]\.(?<minor>\d+))?\s*$")]
     private static partial Regex RequestLine();
 
     [GeneratedRegex(@"^[A-Z]+ /(?!/)[!-~]* HTTP/1\.[01]\r\n((?!(?i:content-length:(?! *\d{1,18}\r(?![\s\S]*\ncontent-length:))|transfer-encoding:))[\w-]+:[\t -~]*\r\n)*\r\n\z")]
