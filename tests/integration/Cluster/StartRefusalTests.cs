@@ -11,16 +11,16 @@ public sealed class StartRefusalTests
 {
     [Theory]
     [InlineData("postgresql.bin_dir", "\"/nonexistent/bin\"")]
-    [InlineData("postgresql.data_dri", "\"/tmp/x\"")]
+    [InlineData("raft.data_dri", "\"/tmp/x\"")]
     [InlineData("raft.self_addr", "7008")]
     [InlineData("restapi.listen", "[1, 2]")]
     [InlineData("bootstrap.dcs.ttl", "\"soon\"")]
     [InlineData("bootstrap.dcs.loop_wait", "-1")]
     [InlineData("postgresql.authentication.superuser.username", "{}")]
-    [InlineData("surprise", "1")]
-    [InlineData("postgresql.parameters.work_men", "\"8MB\"")]
-    [InlineData("bootstrap.dcs.postgresql.parameters.work_men", "\"8MB\"")]
-    public Task A_wrong_or_unknown_key_is_named(string key, string value) => RefusedAsync(key, section => Set(section, key, JsonNode.Parse(value)!));
+    [InlineData("restapi.verfy_client", "\"required\"")]
+    [InlineData("postgresql.parameters.ssl_cert_fle", "\"server.crt\"")]
+    [InlineData("bootstrap.dcs.postgresql.parameters.pasword_encryption", "\"scram-sha-256\"")]
+    public Task A_wrong_value_or_an_unsafe_misspelling_is_named(string key, string value) => RefusedAsync(key, section => Set(section, key, JsonNode.Parse(value)!));
 
     [Theory]
     [InlineData("restapi.listen")]

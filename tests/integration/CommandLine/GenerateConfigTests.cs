@@ -66,7 +66,7 @@ public sealed class GenerateConfigTests : IAsyncDisposable
                 + "data_dir: d\nbootstrap:\n  dcs:\n    ttl: soon\n");
         Printed checkedFile = await Product.RunAsync(root, ["--validate-config", file]);
         Assert.Equal(1, checkedFile.ExitCode);
-        foreach (string problem in new[] { $"Error: {file}:4: restapi.listen: ", $"Error: {file}:9: postgresql.listne: ",
+        foreach (string problem in new[] { $"Error: {file}:4: restapi.listen: ", $"Warning: {file}:9: postgresql.listne: ",
             $"Error: {file}:13: bootstrap.dcs.ttl: ", "postgresql.authentication" })
             Assert.Contains(problem, checkedFile.Error, StringComparison.Ordinal);
         Printed nobody = await Product.RunAsync(root, ["--generate-config", "--dsn", $"host=127.0.0.1 port={port} user=postgres"]);
