@@ -31,7 +31,8 @@ public sealed class ConsoleTests
         await browser.UntilAsync("the event list", "document.querySelector('#events [data-key]')");
 
         await browser.EvaluateAsync("""
-            new MutationObserver(() => { window.claimsResponse ||= document.body.textContent.includes('responds to this browser'); })
+            new MutationObserver(() => { window.claimsResponse ||=
+              document.querySelector('#columns').textContent.includes('responds to this browser'); })
               .observe(document.body, { subtree: true, childList: true, characterData: true })
             """);
         (TestNode next, long shownAfterMs) = await FailOverAsync(cluster, browser, old);
@@ -66,7 +67,12 @@ public sealed class ConsoleTests
         await AcceptLossAsync(browser);
         await StayWithOneWitnessAsync(cluster, browser);
         await OpenedByAnotherNameAsync(cluster, browser);
+    });
 
+    [Fact]
+    public Task The_dot_is_red_when_no_node_is_reachable() => TestCluster.RunAsync(new() { DataNodes = 1 }, async cluster =>
+    {
+        await using Browser browser = await Browser.StartAsync();
         await browser.OpenAsync((await cluster.PrimaryAsync()).ApiUrl + "/ui/");
         await browser.UntilAsync("the page to show the primary", Leader);
         foreach (TestNode node in cluster.Nodes) node.Crash();
