@@ -20,7 +20,8 @@ public sealed class StartRefusalTests
     [InlineData("restapi.verfy_client", "\"required\"")]
     [InlineData("postgresql.parameters.ssl_cert_fle", "\"server.crt\"")]
     [InlineData("bootstrap.dcs.postgresql.parameters.pasword_encryption", "\"scram-sha-256\"")]
-    public Task A_wrong_value_or_an_unsafe_misspelling_is_named(string key, string value) => RefusedAsync(key, section => Set(section, key, JsonNode.Parse(value)!));
+    public Task A_wrong_value_or_an_unsafe_misspelling_is_named(string key, string value) =>
+        RefusedAsync(key, section => Set(section, key, JsonNode.Parse(value)!));
 
     [Theory]
     [InlineData("restapi.listen")]
