@@ -45,7 +45,7 @@ public sealed record ClientConfiguration
         var nodes = document.Section(ClusterFile.NodesKey).Entries.Select(e => e.Value).OfType<SettingMap>().ToList();
         var shared = document.Without(ClusterFile.NodesKey);
         var documents = nodes.Count == 0 ? [shared.Merge(variables)] : nodes.Select(n => shared.Merge(n)).ToList();
-        var first = OlderSpellings.WithCredentials(OlderSpellings.WithCredentials(documents[0].Merge(variables), "restapi"), "ctl");
+        var first = OlderSpellings.WithCredentials(documents[0].Merge(variables));
         first = new SecretFileKeys(path, environment, baseDirectory, problems).Resolve(first, static key => key == "ctl.keyfile_password");
         if (problems.Count > 0)
         {

@@ -10,7 +10,7 @@ internal static class OlderSpellings
 {
     public static SettingMap Move(SettingMap document)
     {
-        document = WithCredentials(WithCredentials(document, "restapi"), "ctl");
+        document = WithCredentials(document);
         if (document["postgresql"] is not SettingMap postgres)
         {
             return document;
@@ -24,8 +24,10 @@ internal static class OlderSpellings
         return document.With("postgresql", WithAuthentication(postgres));
     }
 
-    /// <summary>Reads <c>auth: 'user:password'</c>.</summary>
-    internal static SettingMap WithCredentials(SettingMap document, string name)
+    /// <summary>Reads <c>auth: 'user:password'</c> in the sections <c>restapi</c> and <c>ctl</c>.</summary>
+    internal static SettingMap WithCredentials(SettingMap document) => WithCredentials(WithCredentials(document, "restapi"), "ctl");
+
+    private static SettingMap WithCredentials(SettingMap document, string name)
     {
         SettingMap section = document.Section(name);
         if (section["auth"] is not SettingScalar pair || pair.Text.Split(':', 2) is not [var user, var password]) return document;

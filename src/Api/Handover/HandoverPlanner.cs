@@ -113,9 +113,7 @@ internal static class HandoverPlanner
         // The winner of an election may be waiting for the WAL archive.
         if (member.Name == state.Leader && state.Restored is null) return acceptsDataLoss && state.Leadership is Elected ? null : "already the leader";
         if (switchover) return Takeover.Judge(state, member, TakeoverPurpose.Switchover).Obstacle(ObstacleKind.Lag)?.Reason;
-        // What the election will ask, with this request on the table.
-        ClusterState asked = state with
-        { Handover = new(HandoverKind.Failover, null, member.Name, null, null, long.MaxValue) { AcceptsDataLoss = acceptsDataLoss } };
+        ClusterState asked = Takeover.WithFailoverTo(state, member.Name, acceptsDataLoss);
         if (Takeover.Judge(asked, member, TakeoverPurpose.ManualFailover).Obstacle(ObstacleKind.Reconnection)?.Reason is not { } reason) return null;
         return !acceptsDataLoss && Limitation(state, member, switchover, acceptsDataLoss: true) is null
             ? $"{reason}; to promote this member anyway, use --accept-data-loss (accept_data_loss in the API)"

@@ -37,6 +37,10 @@ public static class Takeover
     /// <summary>Whether an election would have a winner other than the leader.</summary>
     public static bool IsFailoverPossible(ClusterState state) => Assess(state, TakeoverPurpose.AutomaticFailover).Best() is not null;
 
+    /// <summary>The state as if an operator had just requested a failover to a member.</summary>
+    public static ClusterState WithFailoverTo(ClusterState state, NodeName candidate, bool acceptsDataLoss) => state with
+    { Handover = new(HandoverKind.Failover, null, candidate, null, null, long.MaxValue) { AcceptsDataLoss = acceptsDataLoss } };
+
     /// <summary>The member to which a request would go if the primary were down, or null.</summary>
     public static NodeName? CandidateFor(ClusterState state, HandoverRequest request) =>
         Assess(state, TakeoverPurpose.ManualFailover).Only(request.Candidate).Best();

@@ -96,8 +96,7 @@ public static class NextSteps
     private static bool Wins(ClusterState state, Stand stand, bool acceptsDataLoss)
     {
         Member member = state.Members[stand.Node];
-        ClusterState asked = state with
-        { Handover = new(HandoverKind.Failover, null, stand.Node, null, null, long.MaxValue) { AcceptsDataLoss = acceptsDataLoss } };
+        ClusterState asked = Takeover.WithFailoverTo(state, stand.Node, acceptsDataLoss);
         if (Takeover.Judge(asked, member, TakeoverPurpose.ManualFailover).Obstacle(ObstacleKind.Reconnection) is not null) return false;
         bool hasStood = state.Vacancy?.Stands.ContainsKey(stand.Node) == true;
         if (!hasStood && state.Restored is null && !(acceptsDataLoss && DeclinesOnlyWithoutConsent(state, member))) return false;
