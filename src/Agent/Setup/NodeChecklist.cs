@@ -18,8 +18,6 @@ public static class NodeChecklist
             .Any(static name => Environment.GetEnvironmentVariable(name) is not null);
         yield return Of("service", "a service manager runs the agent", Warning,
             isSupervised ? null : "systemd did not start the agent; make sure that something restarts it after a crash and after a reboot");
-        yield return Of("api-tls", "the REST API uses HTTPS", Warning,
-            node.RestApi.IsHttps ? null : "the REST API uses plain HTTP, so its password can be read on the network; see docs/security.md");
         if (node.Notices.IsEmpty) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
         foreach (string notice in node.Notices) yield return new("configuration", Warning, notice);
         if (File.Exists(node.Source))
@@ -51,8 +49,6 @@ public static class NodeChecklist
             : "data checksums and wal_log_hints are off, so pg_rewind cannot work; turn wal_log_hints on and restart");
         yield return Of("backups", "WAL archiving is on", Warning,
             IsOn("archive_mode") ? null : "WAL archiving is off, and replicas are no backup; see docs/backup.md");
-        yield return Of("postgres-tls", "PostgreSQL offers TLS", Warning,
-            IsOn("ssl") ? null : "PostgreSQL has ssl = off, so queries and replication are not encrypted; set ssl, ssl_cert_file and ssl_key_file");
         yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
             server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"
             : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"
