@@ -32,6 +32,7 @@ public sealed class ArchitectureTests
         ("DotNext", ["Raft", "Raft.Http"]),
         ("Npgsql", ["Postgres"]),
         ("Stateless", ["StateMachine"]),
+        ("Cronos", ["StateMachine"]),
         ("YamlDotNet", ["Agent"]),
         ("Prometheus", ["Api"]),
         ("prometheus-net", ["Api"]),
@@ -45,7 +46,7 @@ public sealed class ArchitectureTests
     private static readonly string[] AllowedToTheCore =
     [
         "System.Collections", "System.Collections.Immutable", "System.Linq", "System.Memory", "System.Runtime", "System.Text.Encodings.Web",
-        "System.Text.Encoding.Extensions", "System.Text.Json", "System.Text.RegularExpressions", "System.Threading", "Stateless",
+        "System.Text.Encoding.Extensions", "System.Text.Json", "System.Text.RegularExpressions", "System.Threading", "Stateless", "Cronos",
     ];
 
     public static TheoryData<string> Folders => [.. Layers.Select(static layer => layer.Folder)];
@@ -129,7 +130,7 @@ public sealed class ArchitectureTests
     public void The_core_has_no_framework_reference_and_one_package()
     {
         Assert.Empty(References("StateMachine", "FrameworkReference"));
-        Assert.Equal(["Microsoft.CodeAnalysis.BannedApiAnalyzers", "Stateless"], References("StateMachine", "PackageReference").Order());
+        Assert.Equal(["Cronos", "Microsoft.CodeAnalysis.BannedApiAnalyzers", "Stateless"], References("StateMachine", "PackageReference").Order());
         Assert.Equal(["BannedSymbols.txt"], References("StateMachine", "AdditionalFiles"));
     }
 

@@ -39,6 +39,7 @@ public static partial class ClusterStateMachine
 
         var context = new ApplyContext(state with { AppliedIndex = index }, envelope, index, earlier);
         Outcome outcome = Dispatch(context, envelope.Command);
+        if (outcome.IsAccepted) BackupHandlers.Follow(context, state);
         ClusterState next = outcome.IsAccepted ? context.Commit() : state with { AppliedIndex = index };
         next = Deduplication.Remember(next, envelope.Id, outcome);
         return outcome.IsAccepted ? new(next, context.Events, outcome) { Moves = context.Moves } : new(next, [], outcome);
@@ -102,6 +103,7 @@ public static partial class ClusterStateMachine
         CommandTag.IssueJoinToken => JoinTokenRules.Issue(context, (IssueJoinToken)c),
         CommandTag.UseJoinToken => JoinTokenRules.Use(context, (UseJoinToken)c),
         CommandTag.SetArchiveState => SetArchive(context, (SetArchiveState)c),
+        CommandTag.RecordBackup => BackupHandlers.Record(context, (RecordBackup)c),
     };
 #pragma warning restore CS8524
 }

@@ -170,6 +170,7 @@ public static class CommandCodec
         CommandTag.UseJoinToken => UseJoinToken.Read(ref r),
         CommandTag.ReportPromotedWithHistory => ReportPromoted.ReadWithHistory(ref r),
         CommandTag.SetArchiveState => SetArchiveState.Read(ref r),
+        CommandTag.RecordBackup => RecordBackup.Read(ref r),
     };
 #pragma warning restore CS8524
 }

@@ -91,6 +91,9 @@ public sealed record DynamicConfiguration
     /// <inheritdoc cref="SiteSettings"/>
     public SiteSettings Sites { get; private init; }
 
+    /// <inheritdoc cref="BackupSettings"/>
+    public BackupSettings Backup { get; private init; }
+
     /// <summary>Without quorum stay primary while all members answer.</summary>
     public bool FailsafeMode { get; private init; }
 
@@ -220,6 +223,7 @@ public sealed record DynamicConfiguration
             SynchronousFastFailover = SettingReader.Boolean(d["synchronous_fast_failover"]) ?? false,
             SynchronousNodeCount = Math.Max(1, Int(d["synchronous_node_count"], 1)),
             Sites = SiteSettings.Read(d),
+            Backup = BackupSettings.Read(d.Section("backup")),
             FailsafeMode = SettingReader.Boolean(d["failsafe_mode"]) ?? false,
             CheckTimeline = SettingReader.Boolean(d["check_timeline"]) ?? false,
             Pause = SettingReader.Boolean(d["pause"]) ?? false,

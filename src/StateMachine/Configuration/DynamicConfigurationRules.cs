@@ -25,11 +25,13 @@ public static partial class DynamicConfigurationRules
                 problems.Add(new(entry.Key, $"needs feature level {level}: upgrade all members first", ConfigurationProblemKind.UnknownKey, 0, null));
         }
         if (featureLevel >= FeatureLevels.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
+        if (featureLevel >= FeatureLevels.BackupsLevel) BackupSettings.Check(document.Section("backup"), problems);
     }
 
     private static int LevelOf(string key) => key switch
     {
         "primary_stall_timeout" => FeatureLevels.StallsLevel,
+        "backup" => FeatureLevels.BackupsLevel,
         "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,
         "manage_synchronized_standby_slots" => FeatureLevels.StandbySlotsLevel,
         _ => 0,

@@ -103,6 +103,7 @@ public static class DynamicConfigurationSchema
                 "With synchronous_mode, from PostgreSQL 17 on: manage synchronized_standby_slots even without a permanent logical slot.", "off", Dynamic),
             Of("drop_unknown_slots", SettingType.Boolean, "Drop every slot that is neither a member's nor permanent nor ignored, as Patroni does.", "off",
                 Dynamic),
+            BackupSettings.Schema,
             PostgresqlSchema.Section,
         ],
     };

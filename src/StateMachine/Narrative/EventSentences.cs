@@ -79,6 +79,7 @@ public static class EventSentences
         NodeModeEnded e => $"the {(e.Mode == NodeMode.Fence ? "manual fence" : "node maintenance")} of {e.Node} {(e.Expired ? "expired" : "ended")}",
         JoinTokenIssued e => $"a join token for {e.Uses} {(e.Uses == 1 ? "node" : "nodes")} was issued, valid until {TimeText.Utc(e.ExpiresUnixMs)}",
         JoinTokenUsed e => $"{e.Node} used a join token; uses left: {e.UsesLeft}",
+        BackupEnded e => $"the {e.Run.Describe()}",
         RequestNoted e => $"{e.Node} received {e.Request} and responded with HTTP {e.Status}",
         ClusterWiped e => $"the cluster was removed: {e.Reason}",
         _ => throw new InvalidOperationException($"{happened.GetType().Name} has no sentence."),

@@ -309,6 +309,10 @@ internal static class Why
     public static readonly With<long, long> OtherArchiveVersion = new("archive.other-version",
         "The record of unarchived WAL is at version {0}, not {1}. Try again.");
 
+    // Backups
+    public static readonly Plain NoBackupTool = new("backup.no-tool", "The cluster takes no backups. Run 'patroni-raft backup setup', or set backup.command.");
+    public static readonly Plain OtherBackupRun = new("backup.other-run", "The record of backups has changed meanwhile. Try again.");
+
     // Join tokens
     public static readonly With<int, int> TokensLater = new("token.later",
         "Join tokens need feature level {1}, and the cluster has level {0}. Upgrade every agent first.");

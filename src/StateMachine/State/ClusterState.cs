@@ -93,6 +93,10 @@ public sealed record ClusterState
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public ArchiveState? Archive { get; init; }
 
+    /// <summary>The recent backups; null without a backup tool, and below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public BackupState? Backups { get; init; }
+
     /// <summary>Whether an operator moved the leader to a site other than <c>preferred_site</c>. Never set below feature level 8.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsPlacedByOperator { get; init; }

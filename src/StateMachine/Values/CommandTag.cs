@@ -24,5 +24,5 @@ internal enum CommandTag : byte
     CommitUpgrade, RollBackUpgrade, FinishUpgrade,
     IssueJoinToken, UseJoinToken,
     // Kinds of feature level 8.
-    SetArchiveState = 160, ReportPromotedWithHistory, RegisterPeerWithSite,
+    SetArchiveState = 160, ReportPromotedWithHistory, RegisterPeerWithSite, RecordBackup,
 }

@@ -77,6 +77,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which the log keeps the unarchived WAL, and members announce a planned stop.</summary>
     public const int ArchiveLevel = 8;
 
+    /// <summary>The feature level from which the log knows the section <c>backup</c>, and records backups.</summary>
+    public const int BackupsLevel = 8;
+
     /// <summary>The feature level from which an election considers the WAL that is left to replay, and the WAL of members that cannot be elected.</summary>
     public const int ReplayLevel = 8;
 

@@ -234,6 +234,7 @@ public sealed class ApplyInvariants
             case PatchConfig { ExpectedVersion: > 0 } c: Assert.Equal(before.Config.Version, c.ExpectedVersion); break;
             case ReplaceConfig { ExpectedVersion: > 0 } c: Assert.Equal(before.Config.Version, c.ExpectedVersion); break;
             case SetArchiveState c: Assert.Equal(before.Archive?.Version ?? 0, c.ExpectedVersion); break;
+            case RecordBackup c: Assert.Equal((before.Backups!.Version, before.Backups.Open?.Id ?? 0), (c.ExpectedVersion, c.Run.Id)); break;
             case SetSyncState c: Assert.Equal(before.Sync.Version, c.ExpectedVersion); break;
             case ExpireLeader c:
                 Assert.Equal(before.Lease!.LastRenewalIndex, c.LastRenewalIndex);

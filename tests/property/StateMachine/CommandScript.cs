@@ -157,7 +157,12 @@ public sealed class ScriptPlayer
         : (State.Operation is not null || State.Upgrade is { IsFinished: false }) && Pick(10) == 0 ? OfUpgrade()
         : State.FeatureLevel >= Operation.Level && Pick(12) == 0 ? OfOperation()
         : State.FeatureLevel >= FeatureLevels.ArchiveLevel && Pick(60) == 0 ? OfArchive()
+        : State.FeatureLevel >= FeatureLevels.BackupsLevel && Pick(60) == 0 ? OfBackup()
         : State.FeatureLevel >= FeatureLevels.JoinTokensLevel && Pick(40) == 0 ? OfToken() : OfLeadership();
+
+    private Command OfBackup() => State.Backups is not { } backups ? new PatchConfig("""{"backup": {"command": "tool"}}""", 0)
+        : new RecordBackup(AnyVersion(backups.Version),
+            new((BackupKind)Pick(4), BackupCause.Operator, AnyNode, (BackupStatus)Pick(7)) { Id = backups.Open?.Id ?? 0, Target = new((ulong)Pick(2)) });
 
     private SetArchiveState OfArchive() => new(AnyVersion(State.Archive?.Version ?? 0), Rarely ? null : new(77, 1 << 24, new(2),
         [new(new(new(1), 3, 4 + Pick(3)), null, true), new(new(new(2), 9, SegmentRange.OpenEnd), AnyNode, false)], [new(new(1), 1, 3)], 0));

@@ -146,6 +146,8 @@ public sealed class CommandTableTests
             FeatureLevel,      FeatureLevel,      FeatureLevel),
         [typeof(SetArchiveState)] = new(_ => new SetArchiveState(0, null),                                         FeatureLevel,      FeatureLevel,
             FeatureLevel,      FeatureLevel,      FeatureLevel),
+        [typeof(RecordBackup)] = new(_ => new RecordBackup(0, new(default, default, B, default)),                  Invalid,           Invalid,
+            Invalid,           Invalid,           Invalid),
         [typeof(UseJoinToken)] = new(_ => new UseJoinToken("hash", "claim", B),                                    Invalid,           Invalid,
             Invalid,           Invalid,           Invalid),
         [typeof(WipeCluster)] = new(_ => new WipeCluster("why"),                                                   IllegalTransition, Accepted,

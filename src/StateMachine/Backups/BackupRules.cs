@@ -1,0 +1,88 @@
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Backups;
+
+/// <summary>Decides when a backup or a verification starts, and on which member.</summary>
+public static class BackupRules
+{
+    private const long FirstRetryMs = 10_000, LongestRetryMs = 3_600_000;
+
+    /// <summary>Why a run cannot start now, or null.</summary>
+    public static string? WhyNotStarted(ClusterState state, BackupKind kind) => state switch
+    {
+        { IsStandbyCluster: true } => "A standby cluster takes no backups. Run the command on the primary cluster.",
+        { Backups: null } => Why.NoBackupTool.Of().Sentence,
+        { Backups.Open: { } run } => $"A {run.Title} is running on {run.Owner}. Wait for it, or run 'patroni-raft backup cancel'.",
+        { Leadership: not Led } or { Restored: not null } => "The cluster has no primary. Run 'patroni-raft explain'.",
+        { Backups.FullDue: not null } when kind == BackupKind.Verify => "No backup can be recovered to the present. Run 'patroni-raft backup now' first.",
+        _ => null,
+    };
+
+    /// <summary>A new run on the primary. A differential backup needs a usable full backup, and otherwise becomes one.</summary>
+    public static BackupRun Start(ClusterState state, BackupKind kind, BackupCause cause) =>
+        new(kind == BackupKind.Diff && state.Backups!.FullDue is not null ? BackupKind.Full : kind, cause, state.Leader!.Value, BackupStatus.Requested);
+
+    /// <summary>The run that starts by itself now, or null.</summary>
+    public static BackupRun? Due(ClusterState state, long unixMs)
+    {
+        if (state.HoldsPrimary || state.Handover?.IsDue(unixMs) == true) return null;
+        foreach (BackupKind kind in (BackupKind[])[BackupKind.Full, BackupKind.Diff, BackupKind.Verify])
+        {
+            if (WhyNotStarted(state, kind) is null && NextTime(state, kind) <= unixMs)
+                return Start(state, kind, state.Backups!.FullDue ?? BackupCause.Schedule);
+        }
+        return null;
+    }
+
+    /// <summary>When the next run of a kind is due, in Unix milliseconds, or null. Missed times count once.</summary>
+    public static long? NextTime(ClusterState state, BackupKind kind)
+    {
+        if (state is not { Backups: { } backups, IsStandbyCluster: false }) return null;
+        BackupSettings settings = state.Settings.Backup;
+        bool verifies = kind == BackupKind.Verify;
+        BackupRun[] runs = [.. backups.Runs.Where(run => verifies ? run.Kind == kind : run.IsBackup)];
+        // A failed backup is repeated. A failed verification has a result, and waits for its next time.
+        bool IsSettled(BackupRun run) => run.Status != BackupStatus.Interrupted && (verifies || run.Status != BackupStatus.Failed);
+        long? due = kind == BackupKind.Full && backups.FullDue is not null
+            ? runs is [.., { Status: BackupStatus.Cancelled } cancelled] ? cancelled.ChangedUnixMs + LongestRetryMs : backups.SinceUnixMs
+            : BackupSettings.Next(verifies ? settings.VerifySchedule : kind == BackupKind.Full ? settings.FullSchedule : settings.Schedule,
+                runs.LastOrDefault(run => IsSettled(run) && (kind != BackupKind.Full || run.Kind == kind))?.ChangedUnixMs ?? backups.SinceUnixMs);
+        int failures = runs.Length - 1 - Array.FindLastIndex(runs, run => IsSettled(run) || run.Id < backups.FullDueIndex);
+        return due is not { } time || failures == 0 ? due
+            : Math.Max(time, runs[^1].ChangedUnixMs + Math.Min(FirstRetryMs << (2 * Math.Min(failures - 1, 5)), LongestRetryMs));
+    }
+
+    /// <summary>The member that restores the copy: a streaming replica if there is one, and preferably one for which commits do not wait.</summary>
+    public static NodeName Verifier(ClusterState state, NodeName primary)
+    {
+        // A member that could not verify, for example for lack of space, is tried last.
+        long LastFailure(Member member) =>
+            state.Backups?.Runs.LastOrDefault(run => run.Kind == BackupKind.Verify && run.Owner == member.Name) is { Status: BackupStatus.Failed } last
+                ? last.Id
+                : 0;
+        return state.Members.Values
+            .Where(member => member is { Presence: MemberPresence.Alive, Orders.IsEmpty: true, Report: { ReplicationState: "streaming", DiskTrouble: "" } }
+                && member.Report.Timeline == state.LatestPromotion?.Timeline)
+            .OrderBy(member => (LastFailure(member), state.Sync.Contains(member.Name, member.Report.Incarnation))).FirstOrDefault()?.Name ?? primary;
+    }
+
+    /// <summary>Whether a replica that starts from the newest backup can reach the primary.</summary>
+    public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false };
+
+    /// <summary>The segments that a recovery reads from a first segment on. A timeline ends before the segment in which it was left.</summary>
+    public static WalSet NeededWal(long first, IEnumerable<TimelineFork> history, TimelineId timeline, int segmentBytes)
+    {
+        List<SegmentRange> ranges = [];
+        long end = SegmentRange.OpenEnd;
+        foreach (TimelineFork fork in history.Reverse())
+        {
+            long start = SegmentRange.SegmentOf(fork.SwitchLsn, segmentBytes);
+            ranges.Add(new(timeline, Math.Max(first, start), end));
+            (timeline, end) = (fork.Timeline, Math.Min(start, end));
+        }
+        return new([.. ranges, new(timeline, first, end)]);
+    }
+}

@@ -1,0 +1,20 @@
+using Patroni.Raft.StateMachine.Codecs;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Commands;
+
+/// <summary>Start a run, or change the open run, unless the record of backups has changed meanwhile.</summary>
+/// <param name="ExpectedVersion">The version that the proposer read.</param>
+/// <param name="Run">The run. The state machine sets its times.</param>
+public sealed record RecordBackup(long ExpectedVersion, BackupRun Run) : Command
+{
+    internal override CommandTag Tag => CommandTag.RecordBackup;
+
+    internal override void Write(WireWriter w) => w.Int64(ExpectedVersion).Byte((byte)Run.Kind).Byte((byte)Run.Cause).Node(Run.Owner)
+        .Byte((byte)Run.Status).Int64(Run.Id).Text(Run.Detail).UInt64(Run.Target.Value).Text(Run.Segment);
+
+    internal static RecordBackup Read(ref WireReader r) => new(r.Int64(),
+        new(r.Enum<BackupKind>(), r.Enum<BackupCause>(), r.Node(), r.Enum<BackupStatus>())
+        { Id = r.Int64(), Detail = r.Text(), Target = new(r.UInt64()), Segment = r.Text() });
+}

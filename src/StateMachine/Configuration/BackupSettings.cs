@@ -1,0 +1,68 @@
+using System.Text.RegularExpressions;
+using Cronos;
+using static Patroni.Raft.StateMachine.Configuration.SettingSchemas;
+
+namespace Patroni.Raft.StateMachine.Configuration;
+
+/// <summary>The section <c>backup</c> of the dynamic configuration. <see cref="Schema"/> describes each value.</summary>
+public readonly partial record struct BackupSettings(string? Repository, string? Command, long Retention,
+    string? Schedule, string? FullSchedule, string? VerifySchedule, string? VerifyCommand, string? VerifyDirectory, long? StallTimeoutMs)
+{
+    private const SettingPlaces Dynamic = SettingPlaces.Dynamic;
+
+    /// <summary>Whether the cluster takes backups.</summary>
+    public bool IsOn => (Repository ?? Command) is not null;
+
+    internal static SettingSchema Schema { get; } = Section("backup", "Scheduled backups. A schedule has the five fields of cron, in UTC.",
+    [
+        Text("repository", "The pgBackRest repository. Set by patroni-raft backup setup."),
+        Text("command", "Command that takes a backup on the primary, instead of repository."),
+        Ranged("retention", SettingType.Integer, "Number of full backups that the repository keeps.", 1, 9_999_999, "2", Dynamic),
+        Text("schedule", "When to take a differential backup."),
+        Text("full_schedule", "When to take a full backup."),
+        Text("verify_schedule", "When to verify the newest backup by restoring it."),
+        Text("verify_command", "Command that checks the restored copy."),
+        Text("verify_directory", "Directory for the restored copy. By default, the copy is beside the data directory."),
+        Ranged("stall_timeout", SettingType.Duration, "A run without progress fails after this time. With command, the default is no limit.",
+            1000, LeaseTimings.MaxMs, "30min", Dynamic),
+    ], Dynamic);
+
+    /// <summary>The first time of a schedule after a given time, in Unix milliseconds. Null without a valid schedule.</summary>
+    public static long? Next(string? schedule, long? afterUnixMs) =>
+        schedule is not null && afterUnixMs is { } after && CronExpression.TryParse(schedule, out CronExpression? cron)
+            ? cron.GetNextOccurrence(DateTimeOffset.FromUnixTimeMilliseconds(after), TimeZoneInfo.Utc)?.ToUnixTimeMilliseconds()
+            : null;
+
+    internal static BackupSettings Read(SettingMap section)
+    {
+        string? Value(string key) => SettingReader.Text(section[key])?.Trim() is { Length: > 0 } text ? text : null;
+        return new(Value("repository"), Value("command"), SettingReader.Integer(section["retention"]) ?? 2, Value("schedule"), Value("full_schedule"),
+            Value("verify_schedule"), Value("verify_command"), Value("verify_directory"), SettingReader.Milliseconds(section["stall_timeout"]));
+    }
+
+    internal static void Check(SettingMap section, ICollection<ConfigurationProblem> problems)
+    {
+        void Refuse(string key, string why) =>
+            problems.Add(new("backup." + key, why, ConfigurationProblemKind.OutOfRange, section[key]?.Line ?? 0, section[key]?.Source));
+
+        BackupSettings read = Read(section);
+        if (read is { Repository: not null, Command: not null }) Refuse("command", "cannot be combined with backup.repository; remove one of them");
+        if (read.Command is not null && section["retention"] is SettingScalar) Refuse("retention", "has no effect with backup.command; remove it");
+        if (read.VerifyDirectory is [not '/', ..]) Refuse("verify_directory", "must be an absolute path");
+        foreach ((string key, string? schedule) in
+            new[] { ("schedule", read.Schedule), ("full_schedule", read.FullSchedule), ("verify_schedule", read.VerifySchedule) })
+        {
+            if (schedule is null) continue;
+            if (!Classic().IsMatch(schedule) || Next(schedule, 0) is null)
+                Refuse(key, "must be a cron schedule that occurs, such as '30 1 * * *', and can restrict only one of day and weekday");
+            else if (!read.IsOn) Refuse(key, "needs a backup tool; run 'patroni-raft backup setup', or set backup.command");
+        }
+    }
+
+    private static SettingSchema Text(string key, string description) => Of(key, SettingType.Text, description, places: Dynamic);
+
+    // All members must accept the same schedules, so the library's extensions are excluded.
+    // With a day and a weekday, cron runs on either, but the library only on both.
+    [GeneratedRegex(@"^(@(hourly|daily|weekly|monthly)|([-0-9*/,]+\s+){2}(\*(\s+([-0-9*/,]|[A-GI-Za-gi-z][A-Za-z]{2})+){2}|[-0-9*/,]+\s+([-0-9*/,]|[A-GI-Za-gi-z][A-Za-z]{2})+\s+\*))$")]
+    private static partial Regex Classic();
+}
