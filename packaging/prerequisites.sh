@@ -227,6 +227,16 @@ require_backup_tools() {
   export PATH=$PATH:$1/bin
 }
 
+# Puts SeaweedFS, an S3 server, into PATH. If it is missing, it is installed into DIR from conda-forge.
+require_s3_server() {
+  command -v weed >/dev/null && return
+  command -v micromamba >/dev/null || { say "The test of S3 backups will fail: install SeaweedFS (weed), or micromamba."; return; }
+  patiently install_s3_server "$1" >&2 || fail "micromamba could not install SeaweedFS from conda-forge; its output is above"
+  export PATH=$PATH:$1/bin
+}
+
+install_s3_server() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forge seaweedfs=4.18; }
+
 # PgBouncer of the distribution below PGBOUNCER_SERVER: unpacked into DIR where it is not installed.
 require_pgbouncer() {
   export PGBOUNCER_SERVER=/
@@ -276,7 +286,7 @@ install_compose() { rm -rf "$1" && micromamba create -q -y -p "$1" -c conda-forg
 require_host_tools() {
   local missing=() pair
   export PATH=$PATH:/usr/sbin:/sbin
-  for pair in ip:iproute2 ssh:openssh-client curl:curl ansible-playbook:ansible-core ansible-lint:ansible-lint; do
+  for pair in ip:iproute2 ssh:openssh-client curl:curl tcpdump:tcpdump ansible-playbook:ansible-core ansible-lint:ansible-lint; do
     command -v "${pair%:*}" >/dev/null || missing+=("${pair#*:}")
   done
   [ ${#missing[@]} = 0 ] || require_package "the tools for the test hosts" "${missing[@]}"

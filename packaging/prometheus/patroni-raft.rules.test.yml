@@ -2,6 +2,33 @@
 rule_files: [patroni-raft.rules.yml]
 evaluation_interval: 1m
 tests:
+  - name: backups that are missing or old
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_backup_problem{scope="a",name="n1",code="backup.missing"}', values: '1x40'}
+      - {series: 'patroni_raft_backup_timestamp_seconds{scope="a",name="n1"}', values: '0x40'}
+      - {series: 'patroni_raft_backup_verified_timestamp_seconds{scope="a",name="n1"}', values: '0x40'}
+      - {series: 'patroni_raft_backup_timestamp_seconds{scope="b",name="n1"}', values: '-775200x40'}
+      - {series: 'patroni_raft_backup_verified_timestamp_seconds{scope="b",name="n1"}', values: '-2848800x40'}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: PatroniRaftBackupProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, code: backup.missing}
+            exp_annotations:
+              summary: The backups of a have the problem backup.missing
+              description: "A backup or a verified restore is missing, overdue or failed. Run `patroni-raft backup list`."
+      - eval_time: 40m
+        alertname: PatroniRaftBackupOld
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: b}
+            exp_annotations: {summary: The last backup of b is older than 8 days, description: "Run `patroni-raft backup now`."}
+      - eval_time: 40m
+        alertname: PatroniRaftRestoreUnverified
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: b}
+            exp_annotations: {summary: The last verified restore of b is older than 32 days, description: "Run `patroni-raft backup verify`."}
+
   - name: a healthy cluster rings nobody
     interval: 15s
     input_series:

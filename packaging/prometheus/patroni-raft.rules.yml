@@ -117,6 +117,28 @@ groups:
           summary: The WAL archive of {{ $labels.scope }} has a gap
           description: "A recovery from an older backup ends at the gap. `patroni-raft archive` lists the files and the remedies."
 
+      - alert: PatroniRaftBackupProblem
+        expr: max by (scope, code) (patroni_raft_backup_problem) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The backups of {{ $labels.scope }} have the problem {{ $labels.code }}
+          description: "A backup or a verified restore is missing, overdue or failed. Run `patroni-raft backup list`."
+
+      - alert: PatroniRaftBackupOld
+        expr: time() - max by (scope) (patroni_raft_backup_timestamp_seconds != 0) > 8 * 86400
+        labels: {severity: critical}
+        annotations:
+          summary: The last backup of {{ $labels.scope }} is older than 8 days
+          description: "Run `patroni-raft backup now`."
+
+      - alert: PatroniRaftRestoreUnverified
+        expr: time() - max by (scope) (patroni_raft_backup_verified_timestamp_seconds != 0) > 32 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: The last verified restore of {{ $labels.scope }} is older than 32 days
+          description: "Run `patroni-raft backup verify`."
+
       - alert: PatroniRaftArchiveBacklog
         expr: patroni_raft_archive_backlog_files > 0 and changes(patroni_raft_archive_backlog_files[5m]) == 0
         for: 1m

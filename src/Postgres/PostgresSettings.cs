@@ -128,6 +128,12 @@ public sealed record PostgresSettings
     /// <summary><c>postgresql.post_upgrade</c>.</summary>
     public string? PostUpgrade { get; init; }
 
+    /// <summary>The repository of <c>backup setup</c>, or null.</summary>
+    public BackupRepository? Repository { get; init; }
+
+    /// <summary>Whether a change of the major version suspends the archive until it is prepared for that version.</summary>
+    public bool PreparesArchive => PostUpgrade is not null || Repository is not null;
+
     /// <summary>Whether anything holds in one role only.</summary>
     public bool DependOnRole => AsPrimary != RoleSettings.None || AsReplica != RoleSettings.None;
 
@@ -225,6 +231,8 @@ public sealed record ReplicaMethod
     public bool KeepData { get; init; }
     /// <summary>Works without a running leader.</summary>
     public bool NoLeader { get; init; }
+    /// <summary>A file that the command needs, and that a new member receives shortly after its start.</summary>
+    public string? AwaitedFile { get; init; }
     /// <summary>Do not add --scope, --role, --datadir, --connstring.</summary>
     public bool NoParams { get; init; }
     /// <summary>Further options, passed as --name=value.</summary>

@@ -78,6 +78,7 @@ public static class AgentSettings
             BeforeStop = effective.BeforeStop,
             PostUpgrade = NodeConfigurationReader.Text(effective.Document, "post_upgrade"),
         };
+        if (dynamic.Backup.Repository is { } name) settings = new BackupRepository(name, node.Raft.DataDirectory, node.Scope).AddTo(settings);
         return local.Upgrade.AwaitedHook is { } change ? WithoutArchive(settings, change.To) : settings;
     }
 

@@ -32,7 +32,7 @@ public static class ConfigurationText
     }
 
     /// <summary>Reads a file in UTF-8, or in the encoding of its byte order mark; null with a problem.</summary>
-    internal static string? Read(string path, ICollection<ConfigurationProblem> problems)
+    public static string? Read(string path, ICollection<ConfigurationProblem> problems)
     {
         using var stream = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
         // A pipe or a device has no length.

@@ -20,6 +20,9 @@ public sealed record BootstrapSettings
     /// <summary>All sections with a command that makes a data directory, whether <see cref="Method"/> is one of them or not.</summary>
     public ImmutableArray<CustomBootstrap> Methods { get; init; } = [];
 
+    /// <summary>The method that restores a backup if the operator names none, or null.</summary>
+    public CustomBootstrap? RestoreMethod => Method ?? (Methods is [var only] ? only : null);
+
     /// <summary>Command after the first start.</summary>
     public required string? PostBootstrap { get; init; }
 

@@ -8,6 +8,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
@@ -36,6 +37,7 @@ internal sealed partial class ConfigurationKeeper
     private int watchesUserFiles;
     private bool isStandbyLeader;
     private bool leavesRemote;
+    private bool clonesFromBackup;
 
     public ConfigurationKeeper(Voter voter, LocalInstance instance, ILogger log)
     {
@@ -87,6 +89,11 @@ internal sealed partial class ConfigurationKeeper
             leavesRemote = !leavesRemote;
             TakeAgain();
         }
+        if (BackupRules.CanCloneFromBackup(state) != clonesFromBackup)
+        {
+            clonesFromBackup = !clonesFromBackup;
+            TakeAgain();
+        }
         commands.Look(node, instance.Settings);
         return new(state, file.Number, seen.Server, seen.Data, BootClock.NowMs)
         {
@@ -112,6 +119,10 @@ internal sealed partial class ConfigurationKeeper
         if (isStandbyLeader && settings.AsStandbyLeader is { } leading) settings = settings with { AsReplica = leading };
         if (ArchivedWalRules.FormerRestoreCommand(state) is { } restore)
             settings = settings with { RecoveryConf = settings.RecoveryConf.SetItem("restore_command", restore) };
+        // Options of pg_basebackup can place WAL and tablespaces, which pgBackRest would not know of.
+        if (clonesFromBackup && settings is { Repository: { } repository, CreateReplicaMethods: [{ IsBaseBackup: true, Options.IsEmpty: true } fallback] }
+            && (file.Read.Postgresql!.Document["create_replica_methods"] ?? state.Settings.Postgresql.Document["create_replica_methods"]) is null)
+            settings = settings with { CreateReplicaMethods = [repository.ReplicaMethod, fallback] };
         Change(settings with { CopiesLogicalSlots = settings.CopiesLogicalSlots || order.KeepsCopying });
         if (data is PresentData) copy.Write(instance.Settings.DataDir, state.Config.Json);
         if (instance.Configuration.HbaProblem is { } refused) LogConfiguration(refused);

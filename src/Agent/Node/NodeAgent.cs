@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Guard.Client;
@@ -54,7 +55,12 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
         driver = new(parts, Voter, ended, null);
         raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
+        Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft),
+            () => Snapshot.IsPrimary(BootClock.NowMs), loggers.CreateLogger<BackupManager>());
     }
+
+    /// <summary>The backups of this member.</summary>
+    public BackupManager Backups { get; }
 
     /// <inheritdoc/>
     public NodeSnapshot Snapshot
@@ -82,11 +88,12 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         }
         // An earlier agent may have died while the socket was hidden. The disk may hang, so nothing waits for this.
         _ = Task.Run(() => Voter.Raft.HideSocket(Voter.Self.Value, false));
+        Task backups = Task.Run(() => Backups.RunAsync(Voter.Ending));
         (int? code, Task work) = await DriveAsync(this, ended.Task, looksEnded.Task);
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);
-        await EndAsync(work);
+        await EndAsync(Task.WhenAll(work, backups));
         // In a container everything ends with the agent, and an address would stay where nothing serves it.
         await parts.Callbacks.FinishAsync(EndLimit);
         parts.Owner.End(parts.Instance.Controller.VerifyStopped() is not null);
@@ -201,6 +208,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         return TimingCheck.WhyRefused(node, configJson, before.Settings)
             ?? ConfigurationLockout.WhyRefused(node, configJson, before)
             ?? UserCommands.WhyRefused(node, configJson, before.Settings)
+            ?? Backups.Repositories.WhyRefused(DynamicConfiguration.ReadAccepted(configJson).Backup.Repository)
             ?? await ParameterCheck.WhyRefusedAsync(node, configJson, before, cancellation);
     }
 

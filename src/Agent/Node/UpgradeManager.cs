@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Upgrades;
@@ -33,8 +34,8 @@ internal sealed partial class UpgradeManager
     {
         (this.voter, log) = (voter, voter.Loggers.CreateLogger<UpgradeManager>());
         record = voter.Configuration.Current.Postgresql!.Upgrade;
-        voter.Raft.SharedFile = id =>
-            record is { Stage: UpgradeStage.Converted } own && own.Id == id ? new UpgradeLayout(instance().Settings).ManifestFile : null;
+        voter.Raft.SharedFile = id => id < 0 ? BackupRepository.OptionsFileOf(voter.Configuration.Current.Raft.DataDirectory, id)
+            : record is { Stage: UpgradeStage.Converted } own && own.Id == id ? new UpgradeLayout(instance().Settings).ManifestFile : null;
     }
 
     /// <summary>Whether the paths or the programs have changed, so that everything that serves the instance must be made again.</summary>
@@ -180,7 +181,7 @@ internal sealed partial class UpgradeManager
         if (record.Stage == UpgradeStage.None) return;
         await PgUpgrade.DiscardAsync(layout, record);
         // The member never left the old version, but the new version's hook may have changed the archive that all members share.
-        if (state.Upgrade is { IsRolledBack: true } upgrade && upgrade.Id == record.Id && layout.Old.PostUpgrade is not null)
+        if (state.Upgrade is { IsRolledBack: true } upgrade && upgrade.Id == record.Id && layout.Old.PreparesArchive)
             Adopt(record.WithoutWork() with { AwaitedHook = new(upgrade.To, upgrade.From, layout.Old.DataDir) });
         else Store(static own => own.WithoutWork());
     }

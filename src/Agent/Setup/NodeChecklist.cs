@@ -47,8 +47,6 @@ public static class NodeChecklist
         yield return Of("checksums", "data checksums are on", Warning, IsOn("data_checksums") ? null
             : IsOn("wal_log_hints") ? "data checksums are off, so corruption can go unnoticed; see pg_checksums"
             : "data checksums and wal_log_hints are off, so pg_rewind cannot work; turn wal_log_hints on and restart");
-        yield return Of("backups", "WAL archiving is on", Warning,
-            IsOn("archive_mode") ? null : "WAL archiving is off, and replicas are no backup; see docs/backup.md");
         yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
             server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"
             : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"

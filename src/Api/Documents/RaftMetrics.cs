@@ -19,6 +19,7 @@ internal sealed class RaftMetrics
     private readonly Lock gate = new();
     private readonly CollectorRegistry registry = Metrics.NewCustomRegistry();
     private readonly Histogram commitLatency;
+    private readonly BackupMetrics backups;
     private readonly Gauge info;
     private readonly Gauge role;
     private readonly Gauge leader;
@@ -91,6 +92,7 @@ internal sealed class RaftMetrics
             "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
+        backups = new(make);
         archiveBacklog = make.CreateGauge("patroni_raft_archive_backlog_files", "WAL files that the agent of this node has yet to archive in the background.");
         noCandidate = make.CreateGauge("patroni_raft_no_failover_candidate", "1 if no member could replace the leader automatically.");
         archiveGap = make.CreateGauge("patroni_raft_archive_gap_files", "WAL files that the cluster could not archive, and that no newer base backup makes unnecessary.");
@@ -192,6 +194,7 @@ internal sealed class RaftMetrics
             SetVip(snapshot.Vip);
             SetOperation(snapshot.State);
             SetSites(snapshot.State);
+            backups.Set(snapshot.State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             syncStandbys.Set(sync.Confirmed);
             syncQuorum.Set(snapshot.State.Sync.Quorum);
             syncDegraded.Set(sync.DegradedSinceMs is { } since ? (snapshot.LastTurnMs - since) / 1000d : 0);

@@ -81,6 +81,14 @@ internal static class RouteTable
                 "`follows` is `nobody`, `demoting` or `remote`. `applies_late` indicates a replay delay. "
                 + "`remote.refusal` means that a remote server is running but rejected the query.")
             .Returns<SiteResponse>("The status of this node and of the remote primary."),
+        Route("GET", "/backups", Open, BackupEndpoints.List)
+            .About("Recent backups and verifications.").Returns<BackupsResponse>("The runs and the problems."),
+        Route("POST", "/backups", Operator, BackupEndpoints.Start)
+            .About("Start a backup or a verification.").Takes<BackupRequest>()
+            .Returns<BackupInfo>("The started run.").Returns(409, "The run cannot start now.").Returns(Invalid, NoQuorum),
+        Route("DELETE", "/backups", Operator, BackupEndpoints.Cancel)
+            .About("Cancel the running backup or verification.")
+            .Returns<BackupInfo>("The cancelled run.").Returns(409, "Nothing is running.").Returns(NoQuorum),
         Route("GET", "/archive", Open, ArchiveEndpoints.List)
             .About("WAL files that are not known to be in the archive.")
             .Returns<ArchiveResponse>("The ranges of files."),
@@ -276,6 +284,9 @@ internal static class RouteTable
         Route("GET", "/raft/inventory", RaftGroup, InventoryEndpoints.Get)
             .About("The effective settings and pg_hba rules of this node's PostgreSQL.", "A short digest replaces each value that can be a secret.")
             .Returns<Postgres.Inventory.InstanceInventory>("The inventory.").Returns(503, "PostgreSQL cannot be queried."),
+        Route("POST", "/raft/repository", RaftGroup, BackupEndpoints.Repository)
+            .About("Test the backup repository from this node. Used by patroni-raft backup setup and doctor.")
+            .Takes<RepositoryRequest>().Returns<RepositoryResponse>("The result.").Returns(Invalid),
         Route("POST", "/raft/inspection", RaftGroup, InspectionEndpoints.Post)
             .About("Run the checks of patroni-raft doctor on this node. Changes nothing.")
             .Takes<InspectionRequest>()

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Completion;
@@ -73,6 +74,7 @@ public static class CommandLine
             DoctorVerb.AddTo(root, client, terminal);
             MigrateVerb.AddTo(root, client, terminal);
             RestoreVerb.AddTo(root, client, terminal);
+            BackupVerbs.AddTo(root, client, terminal);
             SandboxVerb.AddTo(root, terminal);
         }
         else

@@ -29,11 +29,12 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
             DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(state.Config ?? SettingMap.Empty));
             Task<Finding[]> differences = FailoverSettings.CompareAsync(client.Api, view.Leader,
                 view.Members.Where(static member => member.State is "running" or "streaming" && !ClusterView.NoFailover(member)), cancellation);
+            Task<Finding[]> backups = BackupChecklist.RunAsync(client.Api, view, settings.IsStandbyCluster, cancellation);
             List<Finding> inspected = await InspectAsync(client, members, cancellation);
             ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
             return new(
                 [.. ClusterChecklist.Run(view, members, settings, explained?.Problem), .. ClusterChecklist.OfSites(explained),
-                    .. inspected, .. await differences],
+                    .. inspected, .. await differences, .. await backups],
                 members);
         }
         catch (CliException error)

@@ -16,7 +16,7 @@ internal static class HelpGroups
         ("Test failover on this machine", ["sandbox"]),
         ("Maintain members", ["restart", "restart-agent", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),
-        ("Recover from a disaster", ["restore", "dr", "demote-cluster", "promote-cluster"]),
+        ("Recover from a disaster", ["backup", "restore", "dr", "demote-cluster", "promote-cluster"]),
     ];
 
     /// <summary>Sorts commands into the groups.</summary>

@@ -59,7 +59,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         }
 
         terminal.Output.WriteLine(
-            $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, using bootstrap.{method.Name}.");
+            $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
+            + $"using {(method == settings.Repository?.RestoreMethod ? settings.Repository.Location : "bootstrap." + method.Name)}.");
         terminal.Output.WriteLine("PostgreSQL keeps running. The cluster does not change until you run 'restore --accept'.");
         Confirm("Start the restore?");
         using var interrupted = new CancellationTokenSource();
@@ -210,8 +211,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             + "Delete the previous data when you no longer need it.");
         await ReplicaPhase.FollowAsync(cluster, operation, terminal, cancellation);
         terminal.Output.WriteLine(
-            $"Success: {settings.Scope} was restored to {note.Target}. Take a new backup now: "
-                + "a replica created from an older backup may contain the discarded transactions.");
+            $"Success: {settings.Scope} was restored to {note.Target}. " + (settings.Repository is not null ? "The primary now takes a full backup."
+                : "Take a new backup now: a replica created from an older backup may contain the discarded transactions."));
     }
 
     /// <summary>Removes the copy.</summary>
@@ -248,14 +249,15 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
 
     private CustomBootstrap Method(string? name)
     {
+        if (name is null or BackupRepository.Program && settings.Repository is { } repository) return repository.RestoreMethod;
         var all = node.Bootstrap.Methods;
         var known = string.Join(", ", all.Select(static method => method.Name));
         return name is not null
             ? all.FirstOrDefault(method => method.Name == name)
                 ?? throw new CliException($"bootstrap.{name} has no command{(known.Length > 0 ? $". Available methods: {known}" : "")}")
-            : node.Bootstrap.Method ?? (all is [var only] ? only : throw new CliException(all.IsEmpty
-                ? "No restore method is configured. Add a section with a command under bootstrap (see docs/backup.md)."
-                : $"Several restore methods are configured. Select one with --method: {known}"));
+            : node.Bootstrap.RestoreMethod ?? throw new CliException(all.IsEmpty
+                ? "No restore method is configured. Run 'backup setup', or add a section with a command under bootstrap (see docs/backup.md)."
+                : $"Several restore methods are configured. Select one with --method: {known}");
     }
 
     private void Confirm(string question)

@@ -1,6 +1,7 @@
 using System.Net;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
@@ -13,7 +14,7 @@ namespace Patroni.Raft.Cli.Setup;
 internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, string? Locale);
 
 /// <summary><c>init</c>: prepares the first node, starts its agent, and prints the join command.</summary>
-internal sealed class ClusterInit(Machine machine, InitRequest request)
+internal sealed class ClusterInit(Machine machine, InitRequest request, RecoveryChoice? recovery)
 {
     private readonly Terminal terminal = machine.Terminal;
     private readonly string file = machine.FileOf(request.Scope);
@@ -26,6 +27,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
     {
         SetupChoices choices = machine.Choices;
         bool isNew = !Path.Exists(file), needsRestart = false;
+        if (!isNew && recovery is not null)
+            throw new CliException($"{file} exists, so nothing was restored. To start that node, omit --from-repo. To go back in time, use 'patroni-raft restore'.");
         if (choices.Start == StartMode.Service) await Service.RequireUnitAsync(cancellation);
         if (isNew) needsRestart = await PrepareAsync(cancellation);
         NodeConfiguration node = machine.Load(file, request.Scope);
@@ -69,11 +72,12 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         int port = machine.Choices.Port ?? NodePlan.DefaultPort, raftPort = machine.Choices.RaftPort ?? NodePlan.DefaultRaftPort;
         Task<IPAddress?> calling = FormerMembership.FindCallerAsync(address, raftPort, cancellation);
         ExistingServer? existing = await machine.FindExistingAsync(port, cancellation);
-        bool adopts = request.Adopts || (existing is { IsUnused: false } && !machine.Choices.StopsExisting && machine.CanAsk
+        bool adopts = request.Adopts || (recovery is null && existing is { IsUnused: false } && !machine.Choices.StopsExisting && machine.CanAsk
             && terminal.Confirm($"The {existing} uses port {port}. Adopt it as the primary of the new cluster?"));
         Adoption? adoption = adopts ? await Adoption.ReadAsync(machine, request.Dsn, cancellation) : null;
         ExistingServer? inTheWay = adopts ? null : machine.AllowStop(existing, port, "--adopt to make it the primary, ");
-        Installation? postgres = adopts ? null : await machine.FindPostgresAsync(null, cancellation);
+        using RepositorySource? source = recovery is null ? null : new(recovery, request.Scope, machine.User);
+        Installation? postgres = adopts ? null : await machine.FindPostgresAsync(source is null ? null : await source.ChooseAsync(cancellation), cancellation);
         NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
         if (adoption is not null) plan = plan with { Postgres = adoption.Plan };
 
@@ -89,7 +93,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
-        string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
+        string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], source?.AddSettings(shared.Merge(secrets)) ?? shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
         if (saved is null && !HostChecks.IsFirstStart(node))
             throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Restore that node's configuration file, move the directory away, or use --raft-dir.");
@@ -102,6 +106,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         if (adoption is not null) await adoption.Units(machine.User).RetireAsync(terminal, cancellation);
         if (adoption is not null && await machine.FindExistingAsync(plan.Postgres!.Port, cancellation) is { } adopted)
             await adopted.DisableAsync(isAdopted: true, cancellation);
+        if (source is not null) await source.RestoreAsync(node, terminal, cancellation);
         draft.Commit(text);
         terminal.Output.WriteLine(adoption is null
             ? $"Creating {plan.Name} at {address}, with PostgreSQL {postgres!.Major} in {plan.Postgres!.DataDirectory}."

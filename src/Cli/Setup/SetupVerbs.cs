@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
@@ -25,16 +26,26 @@ internal static class SetupVerbs
         Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
         var command = new Command("init", "Create a cluster with this machine as its first node") { scope, adopt, dsn, locale };
         options.AddTo(command);
+        var source = new RepositoryOptions("--from-repo", "Restore the data from a backup repository");
+        Option<string?> to = SetupOptions.Text("--to", "TIME", "With --from-repo: stop the recovery at this time (ISO 8601)");
+        var lossy = new Option<bool>("--accept-data-loss") { Description = "With --from-repo: stop at missing or damaged WAL" };
+        source.AddTo(command, to, lossy);
         command.SetAction(async (parsed, stop) =>
         {
             SetupChoices choices = options.Read(parsed, client);
+            RecoveryChoice? recovery = source.Read(parsed, terminal) is { } repository
+                ? new(repository, ClusterVerb.Scheduled(parsed.GetValue(to)), parsed.GetValue(lossy))
+                : null;
+            if (recovery is null) SetupOptions.Refuse(parsed, "without --from-repo", to, lossy);
+            else SetupOptions.Refuse(parsed, "with --from-repo", adopt, locale);
+            if (recovery?.Time is not null) SetupOptions.Refuse(parsed, "with --to", lossy);
             if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn);
             else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);
             if (choices is { Start: StartMode.None, TokenFile: not null })
                 throw new CliException("--token-file cannot be used with --no-start, because only a running agent issues tokens.", 2);
             TokenIssuer.RequireReplaceable(choices.TokenFile);
             var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale));
-            await new ClusterInit(new(choices, terminal), request).RunAsync(stop);
+            await new ClusterInit(new(choices, terminal), request, recovery).RunAsync(stop);
             return 0;
         });
         return command;

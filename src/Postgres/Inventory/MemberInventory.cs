@@ -25,6 +25,7 @@ public static class MemberInventory
         ServerSetting Shared(string name, ServerSetting setting)
         {
             string value = setting.Value.Replace(member.DataDir, "DATA_DIR", StringComparison.Ordinal);
+            if (member.Repository is { } repository) value = value.Replace(repository.Home, "RAFT_DIR", StringComparison.Ordinal);
             return setting with { Value = InventoryComparison.IsPublic(name, setting) ? value : Digest(value) };
         }
         bool IsShared(InventoryItem item) => item.Kind switch

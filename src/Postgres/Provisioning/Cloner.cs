@@ -205,6 +205,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         string conninfo = source is null ? "" : Conninfo.Format(Conninfo.ToolPairs(source.Address, settings.Replication, null, passFile, version.Value));
         ChildSpec? spec = method.IsBaseBackup ? BaseBackupSpec(method, source!, conninfo, version.Value) : CommandSpec(method, conninfo, passFile, out error);
         if (spec is null) return error;
+        for (int look = 0; look < 150 && method.AwaitedFile is { } file && !File.Exists(file); look++) await Task.Delay(100, cancellation);
         LogMethod(method.Name, source?.Node.Value ?? "the method's own source");
         var copied = new BaseBackupActivity();
         // A spread checkpoint takes long, and pg_basebackup waits for it in silence.

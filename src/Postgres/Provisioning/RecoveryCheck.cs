@@ -44,6 +44,7 @@ internal sealed record RecoveryCheck(RestoreNote Note, IReadOnlyList<FailedFetch
     {
         if (Failures is not [var first, ..]) return null;
         string cause = $"restore_command failed for WAL segment {first.Segment} with exit status {first.Status}";
+        if (Note.Target.IsPosition) return $"recovery stopped before {Note.Target}, because {cause}";
         if (!ReachedEndOfArchive)
             return $"recovery stopped early: {cause}, although the primary has written WAL up to segment {Note.Archived!.Segment}. Either the archive lacks "
                 + $"the segment, or it could not be reached. Check that restore_command can fetch {first.Segment} and run the restore again, or restore an "

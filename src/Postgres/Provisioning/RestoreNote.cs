@@ -20,11 +20,16 @@ public sealed record RecoveryTarget(string Parameter, string Value)
     /// <summary>A point that <c>pg_create_restore_point</c> named.</summary>
     public static RecoveryTarget Named(string name) => new("recovery_target_name", name);
 
+    /// <summary>The first record at or after a position that follows the newest backup.</summary>
+    public static RecoveryTarget At(Lsn position) => new("recovery_target_lsn", $"{position}");
+
+    internal bool IsPosition => Parameter == "recovery_target_lsn";
+
     /// <summary>The time of a target that is one; otherwise null.</summary>
     public DateTimeOffset? Time => Parameter == "recovery_target_time" ? DateTimeOffset.Parse(Value, CultureInfo.InvariantCulture) : null;
 
     /// <summary>For the command that chooses the backup: <c>--target-time=...</c>; null when any will do.</summary>
-    internal string? Argument => Parameter.Length == 0 ? null : $"--{Parameter["recovery_".Length..].Replace('_', '-')}={Value}";
+    internal string? Argument => Parameter.Length == 0 || IsPosition ? null : $"--{Parameter["recovery_".Length..].Replace('_', '-')}={Value}";
 
     /// <inheritdoc/>
     public override string ToString() => Parameter.Length == 0 ? "the end of the archive" : Value;

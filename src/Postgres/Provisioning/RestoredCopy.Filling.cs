@@ -13,7 +13,7 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <content>Fills the copy and recovers it.</content>
 public sealed partial class RestoredCopy
 {
-    private const string Automatic = "postgresql.auto.conf", NoSpace = "the restore was stopped, because the disk was "
+    internal const string Automatic = "postgresql.auto.conf", NoSpace = "the restore was stopped, because the disk was "
         + "about to fill up; free up space and run the restore again";
     private const string CurrentSegment = "SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
 
@@ -45,7 +45,7 @@ public sealed partial class RestoredCopy
             {
                 problem = await RecoverBackupAsync(method, plan, backup, cancellation);
                 // Only the WAL knows where a restore point is. One that does not follow this backup may precede it.
-                if (problem is null || plan.Target.Time is not null || plan.Target == RecoveryTarget.Latest || Note is not { } note
+                if (problem is null || plan.Target.Time is not null || plan.Target.IsPosition || plan.Target == RecoveryTarget.Latest || Note is not { } note
                     || !Check(note).ReachedEndOfArchive) return problem;
             }
             tell($"The backup of {RecoveryTarget.At(time)} cannot be recovered to {plan.Target} on timeline "
@@ -105,14 +105,16 @@ public sealed partial class RestoredCopy
             // Whoever was told to take it must not take it while it is in use.
             note = note with { Sockets = Bootstrap.PrivateDirectory(), KeptAt = "" };
             Write(note);
-            PermitLinks(TablespacesOf(inUse).IsEmpty);
+            PermitLinks(scratch is null && TablespacesOf(inUse).IsEmpty);
             LaunchResult launch = Controller.Launch(new(LaunchMode.Private, Epoch.None, Options(note, control)));
             if (launch is not LaunchResult.Launched launched) return ((LaunchResult.Refused)launch).Reason;
             postmaster = launched.Postmaster;
         }
         DriveInfo[] disks = Disks();
+        using ProgressMonitor? monitor = Limit is null ? null : ProgressMonitor.OfServer(postmaster, Limit);
         while (!postmaster.HasExited)
         {
+            if (monitor is { Hung.IsCancellationRequested: true }) throw new IOException($"{Limit!.Failure}; check whether restore_command hangs");
             if (IsAnyFull(disks))
             {
                 Controller.Fence(FenceLimit);
@@ -143,7 +145,7 @@ public sealed partial class RestoredCopy
         if (spec is null) return error;
         using CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         // The operator's own directory may hold the live data, which a relative path in the command would overwrite.
-        Task<ToolResult> run = Tool.RunAsync(spec with { WorkingDirectory = DataDir }, onLine: tell, cancellation: stop.Token);
+        Task<ToolResult> run = Tool.RunAsync(spec with { WorkingDirectory = DataDir, Progress = Limit }, onLine: tell, cancellation: stop.Token);
         DriveInfo[] disks = Disks();
         bool isFull = false;
         while (await Task.WhenAny(run, Task.Delay(Look, CancellationToken.None)) != run)
@@ -154,6 +156,7 @@ public sealed partial class RestoredCopy
             }
         ToolResult result = await run;
         cancellation.ThrowIfCancellationRequested();
+        if (result.TimedOut) throw new IOException($"{result.Error}; check whether the repository responds");
         return isFull ? NoSpace : result.IsSuccess ? null : $"bootstrap.{method.Name} failed: {result.Describe()}";
     }
 

@@ -19,7 +19,10 @@ public sealed partial class RestoredCopy
     private const string Links = "pg_tblspc", LinkMap = "tablespace_map";
 
     /// <summary>What the method is told of places for tablespaces.</summary>
-    private string Entries => inUse + ".tablespaces" + Restored;
+    private string Entries => Stem + ".tablespaces" + Restored;
+
+    /// <summary>The live tablespaces beside which the copy has its own.</summary>
+    private ImmutableArray<Tablespace> Neighbors => scratch is null ? TablespacesOf(inUse) : [];
 
     /// <summary>A tablespace of a data directory.</summary>
     /// <param name="Id">Its OID, which is the name of the link to it.</param>
@@ -32,18 +35,18 @@ public sealed partial class RestoredCopy
             .Select(static link => new Tablespace(Path.GetFileName(link.Link), link.Target, Libc.RealPath(link.Link)!))];
 
     /// <summary>Where a tablespace of the copy is that the cluster does not have now.</summary>
-    private string PlaceOfDropped(string id) => $"{inUse}.tablespace-{id}";
+    private string PlaceOfDropped(string id) => $"{Stem}.tablespace-{id}";
 
     /// <summary>What belongs to the copy and is not in its directory. One that is in use was accepted, whatever it is called.</summary>
     private string[] PartsOutside()
     {
-        ImmutableArray<Tablespace> used = TablespacesOf(inUse);
+        ImmutableArray<Tablespace> used = Neighbors;
         // Before it is filled nobody has looked where its links lead, and that may be anybody's.
         ImmutableArray<Tablespace> copied = Note is { IsFilled: true } ? TablespacesOf(DataDir) : [];
         IEnumerable<string> parts = used.Select(static space => space.Place + Restored)
             .Concat(copied.Select(static space => space.Place).Where(static place => place.EndsWith(Restored, StringComparison.Ordinal)))
-            .Concat(Directory.EnumerateDirectories(Path.GetDirectoryName(inUse)!, Path.GetFileName(PlaceOfDropped("*")) + Restored)).Append(Entries);
-        if (WalOutside(inUse) is { } wal) parts = parts.Append(wal + Restored);
+            .Concat(Directory.EnumerateDirectories(Path.GetDirectoryName(Stem)!, Path.GetFileName(PlaceOfDropped("*")) + Restored)).Append(Entries);
+        if (scratch is null && WalOutside(inUse) is { } wal) parts = parts.Append(wal + Restored);
         return [.. parts.Where(part => used.All(space => space.Place != part)).Distinct()];
     }
 
@@ -69,8 +72,8 @@ public sealed partial class RestoredCopy
         Dictionary<string, long> bytes = [];
         foreach (string size in (sizes ?? "").Split(','))
             if (size.Split(' ') is [var id, var number]) bytes[id] = long.Parse(number, CultureInfo.InvariantCulture);
-        List<RestoreDisk> parts = [.. TablespacesOf(inUse).Select(space => new RestoreDisk(space.Place, 0, bytes.GetValueOrDefault(space.Id)))];
-        string beside = Path.GetDirectoryName(inUse)!;
+        List<RestoreDisk> parts = [.. Neighbors.Select(space => new RestoreDisk(space.Place, 0, bytes.GetValueOrDefault(space.Id)))];
+        string beside = Path.GetDirectoryName(Stem)!;
         parts.Insert(0, new(beside, 0, Math.Max(0, allBytes - parts.Sum(static part => part.DataBytes))));
         return [.. parts.GroupBy(static part => Libc.Identify(part.Place) is { } found ? (found.Major, found.Minor) : default).Select(static disk =>
             new RestoreDisk(disk.First().Place, new DriveInfo(disk.First().Place).AvailableFreeSpace, disk.Sum(static part => part.DataBytes)))];
@@ -78,7 +81,7 @@ public sealed partial class RestoredCopy
 
     /// <summary>The disks that get a part of the copy. PostgreSQL writes to all of them.</summary>
     private DriveInfo[] Disks() =>
-        [.. TablespacesOf(inUse).Select(static space => space.Place).Prepend(inUse).Select(static place => new DriveInfo(Path.GetDirectoryName(place)!))];
+        [.. Neighbors.Select(static space => space.Place).Prepend(Stem).Select(static place => new DriveInfo(Path.GetDirectoryName(place)!))];
 
     private bool IsAnyFull(DriveInfo[] disks) =>
         disks.Min(static disk => disk.AvailableFreeSpace) < Math.Max(RestoreRules.ReservedBytes, 2 * ParameterTranslation.SegmentBytesOf(inUse));
@@ -105,7 +108,7 @@ public sealed partial class RestoredCopy
     /// <param name="names">Names of the tablespaces, by their OID.</param>
     internal void PrepareTablespaces(IReadOnlyDictionary<string, string> names)
     {
-        ImmutableArray<Tablespace> used = TablespacesOf(inUse);
+        ImmutableArray<Tablespace> used = Neighbors;
         Directory.CreateDirectory(Entries, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         foreach (Tablespace space in used)
         {
@@ -120,7 +123,7 @@ public sealed partial class RestoredCopy
     internal string? ArrangeTablespaces(string method)
     {
         MakeMappedLinks();
-        ImmutableArray<Tablespace> used = TablespacesOf(inUse);
+        ImmutableArray<Tablespace> used = Neighbors;
         HashSet<string> taken = [];
         foreach ((string link, string target, bool _) in AttachedDirectories.Links(DataDir).Where(static link => !link.IsWal))
         {
@@ -187,7 +190,7 @@ public sealed partial class RestoredCopy
     /// <summary>Why the recovery ended, when that was because of it.</summary>
     private static string? WhyNoLink(string log, RecoveryTarget target) => log.Contains("Tablespace/CREATE", StringComparison.Ordinal)
         ? $"a tablespace was created after the backup and before {target}, so recovery on this host would overwrite the "
-            + "live tablespace: restore an earlier time, or restore into a new cluster (see docs/backup.md)"
+            + "live tablespace" + (target.IsPosition ? "" : ": restore an earlier time, or restore into a new cluster (see docs/backup.md)")
         : null;
 
     /// <summary>Nor could it remove the links of tablespaces that were dropped before the target, over which later backups would stumble.</summary>

@@ -24,16 +24,23 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// </para>
 /// </summary>
 /// <param name="settings">The instance in use.</param>
-public sealed partial class RestoredCopy(PostgresSettings settings)
+/// <param name="scratch">A directory that holds the whole copy, with its tablespaces. Such a copy is never accepted.</param>
+public sealed partial class RestoredCopy(PostgresSettings settings, string? scratch = null)
 {
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan ArchiveLimit = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan FenceLimit = TimeSpan.FromSeconds(10);
     private readonly string inUse = Libc.RealPath(settings.DataDir) ?? settings.DataDir.TrimEnd('/');
     private InstanceController? controller;
 
     /// <summary>Where the copy is.</summary>
-    public string DataDir => inUse + ".restored";
+    public string DataDir => Stem + Restored;
+
+    /// <summary>The limit of an unattended restore; null if an operator watches it.</summary>
+    public ProgressLimit? Limit { get; init; }
+
+    private string Stem => scratch is null ? inUse : Path.Combine(scratch, "data");
+
+    private TimeSpan ArchiveLimit => Limit is { } own && own.Standstill < TimeSpan.MaxValue ? own.Standstill : TimeSpan.FromMinutes(10);
 
     /// <summary>Where the data that are in use would be kept from a moment on.</summary>
     public string KeptAt(DateTimeOffset now) => inUse + Former + now.UtcDateTime.ToString("yyyyMMddHHmmss", CultureInfo.InvariantCulture);
@@ -41,7 +48,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
     /// <summary>Log of the copy's PostgreSQL.</summary>
     public string LogFile => Path.Combine(Place, "postgresql.log");
 
-    private string Place => Path.Combine(settings.StateDirectory, "restored");
+    private string Place => Path.Combine(scratch ?? settings.StateDirectory, "restored");
     private string NoteFile => Path.Combine(Place, "note");
     private InstanceController Controller => controller ??= new(DataDir, settings.Binary("postgres"), LogFile, NullLogger<InstanceController>.Instance);
 
@@ -68,7 +75,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         string? version = await server.ScalarAsync("SHOW server_version_num", cancellation);
         ImmutableArray<RestoreDisk> disks = await DisksAsync(server, long.Parse(bytes!, CultureInfo.InvariantCulture), cancellation);
         ImmutableArray<Tablespace> spaces = TablespacesOf(inUse);
-        string? obstacle = WhyNotExchanged(inUse) ?? (WalOutside(inUse) is { } wal ? WhyNotExchanged(wal) : null) ?? WhyTablespacesStay();
+        string? obstacle = scratch is not null ? null
+            : WhyNotExchanged(inUse) ?? (WalOutside(inUse) is { } wal ? WhyNotExchanged(wal) : null) ?? WhyTablespacesStay();
         return new(disks, [.. spaces.Select(static space => space.Location)], obstacle) { ServerVersion = int.Parse(version!, CultureInfo.InvariantCulture) };
     }
 
@@ -133,7 +141,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
-            return (wal, $"{segment} is not archived, and the archiver has finished no file for {ArchiveLimit.TotalMinutes:0} minutes");
+            return (wal, $"{segment} is not archived, and the archiver has finished no file for {TimeText.Span((long)ArchiveLimit.TotalMilliseconds)}");
         }
     }
 
@@ -208,7 +216,7 @@ public sealed partial class RestoredCopy(PostgresSettings settings)
             + $"state is '{NameText.Words(control.State)}'");
         string history = HistoryFile(control.CheckpointTimeline);
         return TimelineHistory.Parse(control.CheckpointTimeline, DurableFile.ReadOrNull(history) ?? "") is { } known
-            ? (new(control.SystemIdentifier, control.CheckpointTimeline, [.. known.Ancestors.Select(static a => new TimelineFork(a.Timeline, a.SwitchPoint))]),
+            ? (new(control.SystemIdentifier, control.CheckpointTimeline, [.. known.Forks]),
                 null)
             : (null, $"{history} cannot be read");
     }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Status;
@@ -15,6 +16,9 @@ public sealed record TimelineSwitch(TimelineId Timeline, Lsn SwitchPoint, string
 /// <param name="Ancestors">Its ancestors; empty for timeline 1.</param>
 public sealed record TimelineHistory(TimelineId Timeline, ImmutableArray<TimelineSwitch> Ancestors)
 {
+    /// <summary>The ancestors without their reasons.</summary>
+    public IEnumerable<TimelineFork> Forks => Ancestors.Select(static left => new TimelineFork(left.Timeline, left.SwitchPoint));
+
     /// <summary>
     /// Parses a history file (timeline.c: "TLI, tab, switch point, tab, reason"; blank lines and # comments are skipped). Null when malformed.
     /// </summary>

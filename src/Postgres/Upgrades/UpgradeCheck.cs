@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Inventory;
@@ -92,6 +93,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         Directory.CreateDirectory(layout.Work, UpgradeLayout.OwnerOnly);
         TryFiles();
         await tool.InitializeAsync(control, cluster, cancellation);
+        if (Old.Repository is { } repository) await TryPgBackRestAsync(repository, cancellation);
         await TryServerAsync(tool, cluster, cancellation);
         Conclude();
         if (cluster.IsStandby && cluster.Settings.GetValueOrDefault(ServerConfiguration.ApplyDelay).Value is not (null or "0"))
@@ -163,13 +165,31 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
     /// <summary>The new version starts again at timeline 1, so its WAL must not reach the old version's archive.</summary>
     private void CheckArchive(OldCluster cluster)
     {
-        string[] used = [.. "archive_command archive_library restore_command".Split(' ').Where(name => cluster.Settings.GetValueOrDefault(name).Value?.Trim()
-            is not (null or "(disabled)" or ":" or "true" or "/bin/true" or "/usr/bin/true"))];
-        if (used.Length > 0 && Old.PostUpgrade is null)
+        string[] used = [.. "archive_command archive_library restore_command".Split(' ')
+            .Where(name => !BackupRepository.IsPlaceholder(cluster.Settings.GetValueOrDefault(name).Value))];
+        if (used.Length > 0 && !Old.PreparesArchive)
             problems.Add($"{used[0]} is set, and the WAL archive would mix both versions. Set postgresql.post_upgrade to a command that prepares the archive; see docs/upgrades.md");
         foreach (string name in used.Where(name => cluster.Settings[name].File.EndsWith("postgresql.auto.conf", StringComparison.Ordinal)))
             problems.Add($"the agent cannot suspend {name}, because ALTER SYSTEM has set it. Move it to postgresql.parameters");
         if (Old.PostUpgrade is { } hook && Executable.WhyNotStarted(hook) is { } reason) problems.Add($"postgresql.post_upgrade cannot be run: {reason}");
+    }
+
+    /// <summary>An old pgBackRest cannot archive the new version's WAL. The trial uses a repository in the work directory.</summary>
+    private async Task TryPgBackRestAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        BackupRepository trial = repository with { RaftDirectory = layout.Work };
+        var tool = new PgBackRest(trial);
+        try
+        {
+            tool.SaveOptions($"repo1-path={trial.Home}/repository");
+            tool.Configure(layout.Staged);
+            await tool.RunAsync(["--no-online", "stanza-create"], cancellation);
+        }
+        catch (IOException error)
+        {
+            problems.Add($"{ErrorText.Of(error)}. Install a pgBackRest that supports PostgreSQL {to}");
+        }
+        layout.Delete(trial.Home);
     }
 
     /// <summary>The catalogs and the transaction status exist twice more, in the new cluster and in the manifest. Tables are linked.</summary>

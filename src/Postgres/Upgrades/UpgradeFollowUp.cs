@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 
@@ -8,10 +9,16 @@ public static class UpgradeFollowUp
 {
     private static readonly ProgressLimit HookLimit = new("post_upgrade", TimeSpan.FromMinutes(10)), AnalyzeLimit = new("ANALYZE", TimeSpan.FromMinutes(5));
 
-    /// <summary>Runs <c>postgresql.post_upgrade</c>.</summary>
+    /// <summary>Upgrades the stanza of the repository, and runs <c>postgresql.post_upgrade</c>.</summary>
     /// <exception cref="IOException">It failed.</exception>
     public static async Task RunHookAsync(PostgresSettings settings, VersionChange change, bool isPrimary, CancellationToken cancellation)
     {
+        if (settings.Repository is { } repository)
+        {
+            var tool = new PgBackRest(repository);
+            tool.Configure(settings.DataDir);
+            if (isPrimary) await tool.RunAsync(["--no-online", "stanza-upgrade"], cancellation);
+        }
         string[] arguments = [$"--scope={settings.Scope}", $"--role={(isPrimary ? "primary" : "replica")}", $"--old-version={change.From}",
             $"--new-version={change.To}", $"--old-datadir={change.OldDataDir}", $"--datadir={settings.DataDir}"];
         if (await HookCommand.RunAsync(settings.PostUpgrade, Timeout.InfiniteTimeSpan, cancellation, HookLimit, arguments) is { } failure)

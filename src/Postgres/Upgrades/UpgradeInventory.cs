@@ -19,7 +19,7 @@ public static class UpgradeInventory
         if (InstanceInventory.Load(FileOf(settings)) is not { } before) return "";
         bool IsRecreated(InventoryItem item) => item.Kind == InventoryItem.Slot && IsManaged(item.Name, state);
         // After post_upgrade, the archive settings return with a reload that may still be under way.
-        for (int attempts = settings.PostUpgrade is null ? 1 : 10; ; await Task.Delay(TimeSpan.FromMilliseconds(300), cancellation))
+        for (int attempts = settings.PreparesArchive ? 10 : 1; ; await Task.Delay(TimeSpan.FromMilliseconds(300), cancellation))
         {
             IReadOnlyList<string> differences = InventoryComparison.Differences(before.Without(IsRecreated),
                 (await ReadAsync(settings, cancellation)).Without(IsRecreated), [.. record.Paths.Select(static move => (move.Key, move.Value))]);

@@ -70,7 +70,7 @@ public sealed class VersionSwitch(UpgradeLayout layout, UpgradeRecord record, Cl
             System = state.SystemIdentifier,
             FormerBinDir = layout.BinDir,
             OldDirectories = [.. record.OldDirectories.Except(steps.Select(static step => step.From)), .. setAside],
-            AwaitedHook = Old.PostUpgrade is null ? null : new(from, to, Old.DataDir),
+            AwaitedHook = Old.PreparesArchive ? new(from, to, Old.DataDir) : null,
         };
         string source = doubt is not null ? $"cloned, because {doubt}" : isThere || record.Stage == UpgradeStage.Converted ? "" : "upgraded from its own files";
         return (record with { Id = upgrade.Id, Stage = UpgradeStage.Switching, Steps = [.. steps], Unlinked = [.. unlinked], Next = next }, source);

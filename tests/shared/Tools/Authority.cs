@@ -27,7 +27,7 @@ internal sealed class Authority
     public async Task<(string Certificate, string Key)> IssueAsync(
         string name, string subject, string usage, string? password = null, string[]? addresses = null)
     {
-        string names = string.Join(",IP:", ["IP:127.0.0.1", .. addresses ?? []]);
+        string names = string.Join(",IP:", [subject == "localhost" ? "DNS:localhost,IP:127.0.0.1" : "IP:127.0.0.1", .. addresses ?? []]);
         string[] key = password is null ? ["-nodes"] : ["-passout", $"pass:{password}"];
         await RequestAsync(name, subject, [.. key, "-CA", File("ca.crt"), "-CAkey", File("ca.key"), "-addext", $"subjectAltName={names}",
             "-addext", $"extendedKeyUsage={usage}", "-addext", "basicConstraints=critical,CA:FALSE"]);

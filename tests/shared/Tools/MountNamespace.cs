@@ -17,6 +17,8 @@ internal sealed class MountNamespace : IDisposable
 
     public Task MountAsync(string volume, string point) => RunAsync($"mount --no-mtab --bind '{volume}' '{point}'");
 
+    public Task MountMemoryAsync(string point, int megabytes) => RunAsync($"mount --no-mtab -t tmpfs -o size={megabytes}m tmpfs '{point}'");
+
     public Task UnmountAsync(string point) => RunAsync($"umount --no-mtab --lazy '{point}'");
 
     public void Dispose()

@@ -1,6 +1,6 @@
 // One look at the cluster a second. Nothing is shown that the last answers did not say.
 
-let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {};
+let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {}, backups = null;
 
 async function look() {
   const [cluster, state] = await Promise.all([read('cluster'), read('state')]);
@@ -23,6 +23,7 @@ async function look() {
     [name, reports[name]?.index === raft.last_touch_index ? reports[name] : { index: raft.last_touch_index, seen: performance.now() }]));
   // Neither holds up the picture.
   if (turns % 5 === 0) readTrend().catch(() => {});
+  if (turns % 5 === 0) read('backups').then(found => { backups = found; }, () => { backups = null; });
   const askedAt = performance.now();
   // An answer from before a member fell silent does not show that its agent still responds.
   const silent = seen.cluster?.members.filter(one => isSilent(one, seen)).map(one => one.name) ?? [];
@@ -91,6 +92,9 @@ function showNotices({ cluster, explain }) {
     (cluster.raft?.warnings ?? []).concat(explain.problem ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
     explain.sites && el(explain.sites.every(one => one.survives) ? 'ul.notice' : 'ul.notice.warn', { 'data-key': 'sites' },
       explain.sites.map(one => el('li', null, `${one.message[0].toUpperCase()}${one.message.slice(1)}.`))),
+    backups?.enabled && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },
+      [backups.summary, ...backups.problems.map(one => one.message), ...backups.runs.filter(one => !one.ended_unix_ms).map(one => one.message)]
+        .map(text => el('li', null, text[0].toUpperCase() + text.slice(1)))),
     explain.site_return && el('p.notice', { 'data-key': 'site-return' }, `${explain.site_return}.`),
     operation && el('p.notice', { 'data-key': 'operation' }, `Operation ${operation.id} (${operation.kind}) is in the step ${operation.step}`
       + `${operation.member ? ` on ${operation.member}` : ''}${operation.waiting_for ? `, waiting for ${operation.waiting_for}` : ''}.`),

@@ -59,7 +59,7 @@ internal sealed record SandboxSettings(DynamicConfiguration Dynamic, IReadOnlyLi
             omitted.AddRange(map.Entries.Where(entry => !keeps(entry.Key)).Select(entry => prefix + entry.Key));
             return map with { Entries = map.Entries.RemoveAll(entry => !keeps(entry.Key)) };
         }
-        SettingMap kept = Keep(given, "", static key => key is not ("pause" or "standby_cluster"));
+        SettingMap kept = Keep(given, "", static key => key is not ("pause" or "standby_cluster" or "backup"));
         SettingMap postgres = Keep(given.Section("postgresql"), "postgresql.", KeptPostgresKeys.Contains);
         foreach (string section in ParameterSections.Where(section => postgres[section] is not null))
         {

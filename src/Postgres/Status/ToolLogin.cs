@@ -1,7 +1,6 @@
 using Patroni.Raft.Postgres.Configuration;
-using Patroni.Raft.Postgres.Status;
 
-namespace Patroni.Raft.Postgres.Upgrades;
+namespace Patroni.Raft.Postgres.Status;
 
 /// <summary>The agent's own login to the local server, for a program that takes no connection string.</summary>
 internal sealed class ToolLogin : IDisposable
@@ -10,9 +9,10 @@ internal sealed class ToolLogin : IDisposable
 
     /// <param name="settings">The instance.</param>
     /// <param name="role">The role that the sessions assume, or null.</param>
-    public ToolLogin(PostgresSettings settings, string? role = null)
+    /// <param name="purpose">Names the password file. Only one login may use it at a time.</param>
+    public ToolLogin(PostgresSettings settings, string? role = null, string purpose = "upgrade")
     {
-        passFile = Path.Combine(settings.StateDirectory, "upgrade-pgpass");
+        passFile = Path.Combine(settings.StateDirectory, $"{purpose}-pgpass");
         PassFile.Write(passFile, [new(LocalServer.RunningAddress(settings, settings.Superuser), settings.Superuser)]);
         Environment = settings.Superuser.Options.Where(static option => option.Key.StartsWith("ssl", StringComparison.Ordinal))
             .ToDictionary(static option => "PG" + option.Key.ToUpperInvariant(), static option => option.Value);

@@ -1,0 +1,121 @@
+using System.Text;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Raft.Node;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Agent.Backups;
+
+/// <summary>Gives a member the files of a repository, and runs its part of <c>backup setup</c>. Failures are exceptions with public messages.</summary>
+public sealed class RepositoryManager(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft)
+{
+    private readonly Lock writing = new();
+
+    private ClusterState State => cluster.Current.State;
+
+    /// <summary>The settings for the newest dynamic configuration, which PostgreSQL gets a moment later.</summary>
+    internal PostgresSettings Settings => AgentSettings.ForPostgres(configuration.Current, State.Settings);
+
+    /// <summary>The repository with a name.</summary>
+    public BackupRepository Named(string name) => new(name, configuration.Current.Raft.DataDirectory, configuration.Current.Scope);
+
+    /// <summary>Why <c>backup.repository</c> cannot get a value, or null.</summary>
+    public string? WhyRefused(string? name) => name is null || name == State.Settings.Backup.Repository || File.Exists(Named(name).OptionsFile) ? null
+        : "backup.repository: this node has no options for that repository; run 'patroni-raft backup setup' instead";
+
+    /// <summary>Generates the member's configuration. Missing options are copied from another member, over the Raft connection.</summary>
+    public async Task<PgBackRest> InstallAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        var tool = new PgBackRest(repository);
+        string? options = File.Exists(repository.OptionsFile) ? null : await FetchAsync(repository, cancellation);
+        lock (writing)
+        {
+            if (options is not null) tool.SaveOptions(options);
+            tool.Configure(Settings.DataDir);
+        }
+        return tool;
+    }
+
+    /// <summary>Writes an empty stanza of this member into the repository. Returns whether archiving needs a restart.</summary>
+    public async Task<bool> WriteProbeAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        PostgresSettings settings = Settings;
+        await RequireNoOtherArchiveAsync(settings, cancellation);
+        PgBackRest tool = await InstallAsync(repository, cancellation);
+        await tool.CheckAsync(cancellation);
+        await tool.RunAsync(["start"], cancellation, ProbeOf(repository, settings.Name));
+        await tool.RunAsync([$"--pg1-path={settings.DataDir}", "--no-online", "stanza-create"], cancellation, ProbeOf(repository, settings.Name));
+        return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";
+    }
+
+    /// <summary>Reads the probes of all members. Returns the number of backups that the cluster's stanza has already.</summary>
+    public async Task<int> ReadProbesAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        var tool = new PgBackRest(repository);
+        foreach (Peer peer in State.Peers.Values.Where(static peer => peer.Kind != PeerKind.Witness))
+        {
+            if ((await tool.ReadAsync(cancellation, ProbeOf(repository, peer.Name))).Exists) continue;
+            throw new IOException($"the file that {peer.Name} wrote to {repository.Location} is not visible; mount the same file system on every node");
+        }
+        RepositoryContents contents = await tool.ReadAsync(cancellation);
+        if (contents.Backups is [.., var newest] && newest.SystemIdentifier != State.SystemIdentifier && newest.SystemIdentifier != State.Upgrade?.OtherSystem)
+            throw new IOException($"the stanza {repository.Stanza} in {repository.Location} belongs to another cluster; choose another path");
+        return State.LatestPromotion is { } latest && contents.IsAheadOf(latest.Timeline)
+            ? throw new IOException($"another server has archived {contents.LastSegment} to {repository.Location}; choose another path")
+            : contents.Backups.Count;
+    }
+
+    /// <summary>Creates the cluster's stanza, unless it exists.</summary>
+    public static Task CreateStanzaAsync(BackupRepository repository, CancellationToken cancellation) =>
+        new PgBackRest(repository).RunAsync(["--no-online", "stanza-create"], cancellation);
+
+    /// <summary>Deletes the probe, and the credentials of a repository that the cluster has not adopted.</summary>
+    public async Task CleanAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        await raft.ReadBarrierAsync(TimeSpan.FromSeconds(5), cancellation);
+        var tool = new PgBackRest(repository);
+        try
+        {
+            string probe = ProbeOf(repository, Settings.Name);
+            await tool.RunAsync(["stop"], cancellation, probe);
+            await tool.RunAsync([$"--pg1-path={Settings.DataDir}", "--force", "stanza-delete"], cancellation, probe);
+        }
+        finally
+        {
+            if (State.Settings.Backup.Repository != repository.Name && Directory.Exists(repository.Home))
+                Array.ForEach([repository.ConfigFile, repository.RestoreScript, repository.OptionsFile], File.Delete);
+        }
+    }
+
+    private static string ProbeOf(BackupRepository repository, NodeName node) => $"probe-{repository.FileNumber:x}-{StableHash.Of(node.Value):x}";
+
+    private static async Task RequireNoOtherArchiveAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        if (settings.Repository is not null) return;
+        foreach (string name in (string[])["archive_command", "archive_library", "restore_command"])
+        {
+            string?[] values = [await ArchiveAudit.ShowAsync(settings, name, cancellation), settings.RecoveryConf.GetValueOrDefault(name)];
+            if (values.All(BackupRepository.IsPlaceholder) && !settings.AsPrimary.Parameters.ContainsKey(name)) continue;
+            throw new IOException($"{name} is already set. To keep that archive, set backup.command (see docs/backup.md). Otherwise remove {name} first");
+        }
+        if (ParameterOverrides.OfAlterSystem(settings.DataDir).FirstOrDefault(static name => name is "archive_command" or "archive_mode") is { } fixedName)
+            throw new IOException($"ALTER SYSTEM has set {fixedName}; run ALTER SYSTEM RESET {fixedName} on this node");
+    }
+
+    private async Task<string> FetchAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        IEnumerable<Task<string>> copies = State.Peers.Values.Where(peer => peer.Name != configuration.Current.Name).Select(async peer =>
+        {
+            using var text = new MemoryStream();
+            await raft.CopySharedFileAsync(peer.RaftAddress, repository.FileNumber, text, cancellation);
+            return Encoding.UTF8.GetString(text.ToArray());
+        });
+        await foreach (Task<string> copy in Task.WhenEach(copies))
+            if (copy is { Exception: null, IsCanceled: false }) return await copy;
+        throw new IOException($"no reachable member has the options of the repository {repository.Location}; run 'patroni-raft backup setup' again");
+    }
+}

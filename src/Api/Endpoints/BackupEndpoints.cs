@@ -1,0 +1,99 @@
+using System.Data.Common;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Http;
+using Patroni.Raft.Agent.Backups;
+using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Api.Hosting;
+using Patroni.Raft.Api.Http;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Api.Endpoints;
+
+/// <summary>The routes <c>/backups</c> and <c>/raft/repository</c>.</summary>
+internal static class BackupEndpoints
+{
+    private const int Attempts = 5;
+
+    public static Task List(HttpContext context, ApiContext api)
+    {
+        (ClusterState state, long now) = (api.View.State, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
+        return Reply.Json(context, new BackupsResponse(state is { Backups: not null, IsStandbyCluster: false }, BackupHealth.Summary(state, now),
+            [.. BackupHealth.Problems(state, now).Select(static problem => new BackupProblem(problem.Code, problem.Message))],
+            [.. (state.Backups?.Runs ?? []).Select(Describe)],
+            new[] { BackupKind.Full, BackupKind.Diff }.Min(kind => BackupRules.NextTime(state, kind)), BackupRules.NextTime(state, BackupKind.Verify)));
+    }
+
+    public static async Task Start(HttpContext context, ApiContext api)
+    {
+        if (await RequestFields.ReadAsync<BackupRequest>(context) is not { } request) return;
+        if (request.Kind is not ("full" or "diff" or "verify"))
+        {
+            await Reply.Text(context, 400, "kind must be full, diff or verify.");
+            return;
+        }
+        BackupKind kind = Enum.Parse<BackupKind>(request.Kind, ignoreCase: true);
+        await RecordAsync(context, api, state => BackupRules.WhyNotStarted(state, kind), state => BackupRules.Start(state, kind, BackupCause.Operator));
+    }
+
+    public static Task Cancel(HttpContext context, ApiContext api) => RecordAsync(context, api,
+        static state => state.Backups?.Open is null ? "No backup or verification is running." : null,
+        static state => state.Backups!.Open! with { Status = BackupStatus.Cancelled, Detail = "" });
+
+    public static async Task Repository(HttpContext context, ApiContext api)
+    {
+        RequestRecord.Omit(context);
+        if (await RequestFields.ReadAsync<RepositoryRequest>(context) is not { } request) return;
+        if (request is not ({ Step: "check" } or { Step: "write" or "read" or "create" or "clean", Repository: not null }))
+        {
+            await Reply.Text(context, 400, "step must be check, or one of write, read, create and clean with a repository.");
+            return;
+        }
+        try
+        {
+            await Reply.Json(context,
+                api.Node is NodeAgent agent ? await StepAsync(agent.Backups, request, context.RequestAborted) : new("this node has no PostgreSQL"));
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or DbException or SocketException or TimeoutException)
+        {
+            await Reply.Json(context, new RepositoryResponse(ErrorText.Of(error)));
+        }
+    }
+
+    private static async Task<RepositoryResponse> StepAsync(BackupManager backups, RepositoryRequest request, CancellationToken cancellation)
+    {
+        if (request.Step == "check") return new(await backups.CheckAsync(cancellation));
+        RepositoryManager manager = backups.Repositories;
+        BackupRepository repository = manager.Named(request.Repository!);
+        if (request.Step == "write") return new(NeedsRestart: await manager.WriteProbeAsync(repository, cancellation));
+        if (request.Step == "read") return new(Backups: await manager.ReadProbesAsync(repository, cancellation));
+        await (request.Step == "create" ? RepositoryManager.CreateStanzaAsync(repository, cancellation) : manager.CleanAsync(repository, cancellation));
+        return new();
+    }
+
+    /// <summary>The owner of a run changes the record with each report of progress, so a conflict is tried again.</summary>
+    private static async Task RecordAsync(HttpContext context, ApiContext api, Func<ClusterState, string?> whyNot, Func<ClusterState, BackupRun> next)
+    {
+        ClusterState state = await api.ReadAsync(context.RequestAborted);
+        string? refusal = null;
+        for (int attempt = 0; attempt < Attempts && (refusal = whyNot(state)) is null; attempt++)
+        {
+            BackupRun run = next(state);
+            (Outcome outcome, state) = await api.ProposeAsync(context, new RecordBackup(state.Backups!.Version, run));
+            refusal = outcome.Reason;
+            if (!outcome.IsAccepted) continue;
+            if (run.IsOpen) RequestRecord.Keep(context);
+            await Reply.Json(context, Describe(state.Backups?.Runs.LastOrDefault(stored => stored.Id <= outcome.Index) ?? run));
+            return;
+        }
+        await Reply.Text(context, 409, refusal!);
+    }
+
+    private static BackupInfo Describe(BackupRun run) => new(run.Id, NameText.Words(run.Kind), NameText.Words(run.Cause), run.Owner.Value,
+        NameText.Words(run.Status), $"The {run.Describe()}.", run.StartedUnixMs, run.IsOpen ? null : run.ChangedUnixMs);
+}

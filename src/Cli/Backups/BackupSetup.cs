@@ -1,0 +1,139 @@
+using System.Security.Cryptography;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Verbs;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
+using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
+
+namespace Patroni.Raft.Cli.Backups;
+
+/// <summary><c>backup setup</c>. One change of the dynamic configuration turns the repository on, so the command can be interrupted and repeated.</summary>
+internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node, Terminal terminal, bool isForced)
+{
+    private static readonly TimeSpan StepLimit = TimeSpan.FromSeconds(150), CleanLimit = TimeSpan.FromSeconds(15);
+
+    private readonly BackupClient backups = new(cluster.Api);
+    private (string Name, Uri Api)[] members = [];
+
+    public async Task RunAsync(RepositoryChoice choice, int? retention, CancellationToken cancellation)
+    {
+        ClusterView view = await cluster.ReadAsync(cancellation);
+        StateResponse state = (await cluster.Api.GetAsync("/state", cancellation)).Require<StateResponse>();
+        DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(cancellation)));
+        if (WhyRefused(choice, view, state, settings) is { } refusal) throw new CliException(refusal);
+        members = [.. GroupSurvey.MembersIn(state).Where(static member => member.HasData).Select(static member => (member.Name, member.Api!))];
+        BackupRepository? former = settings.Backup.Repository is { } name ? new(name, node.Raft.DataDirectory, node.Scope) : null;
+        BackupRepository repository = Prepare(choice, former);
+        long kept = retention ?? settings.Backup.Retention;
+        long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
+        try
+        {
+            terminal.Output.WriteLine($"Checking that {string.Join(", ", members.Select(static member => member.Name))} share the repository {choice.Location}.");
+            bool needsRestart = (await StepAsync("write", repository, members, cancellation)).Any(static answer => answer.NeedsRestart);
+            int existing = (await StepAsync("read", repository, members, cancellation))[0].Backups;
+            if (existing > 0 && former?.Location != repository.Location)
+                Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
+            if (needsRestart) Confirm("Archiving needs a rolling restart, which disconnects the clients once.");
+            await StepAsync("create", repository, [.. members.Where(member => member.Name == view.Leader!.Name)], cancellation);
+            if (needsRestart) await RestartAsync(view, cancellation);
+            await PatchAsync(Change(settings, repository, kept), cancellation);
+        }
+        finally
+        {
+            await Task.WhenAll(members.Select(member => backups.StepAsync(member.Api, new("clean", repository.Name), CleanLimit, cancellation)));
+        }
+        terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {kept} full backups.");
+        if (former is null) terminal.Output.WriteLine("Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00.");
+        if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
+        // The primary starts the first backup of a new repository by itself.
+        if (repository == former) lastRun = (await backups.ChangeAsync("diff", cancellation)).Id - 1;
+        await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
+    }
+
+    private string? WhyRefused(RepositoryChoice choice, ClusterView view, StateResponse state, DynamicConfiguration settings) =>
+        node.IsWitness ? "A witness stores no backup credentials. Run this command on a node with PostgreSQL."
+        : state.FeatureLevel < FeatureLevels.BackupsLevel ? "Backups need version 0.4.0. Upgrade every agent first."
+        : settings.IsStandbyCluster ? "A standby cluster takes no backups. Run this command on the primary cluster."
+        : view.Leader is null ? "The cluster has no primary. Run 'patroni-raft explain'."
+        : view.IsPaused ? "The cluster is paused. Run 'patroni-raft resume' first."
+        : settings.Backup.Command is not null ? "backup.command is set. To replace that tool, remove the section backup with 'patroni-raft edit-config' first."
+        : (choice.Location + "/").StartsWith(node.Postgresql!.DataDirectory + "/", StringComparison.Ordinal)
+            ? "The repository is inside the data directory. Choose a directory on other storage."
+        : choice.HasSecrets && node.Raft is { Password: null, Tls: null }
+            ? "The credentials would reach the other nodes unencrypted. Set raft.password first; see docs/security.md."
+        : null;
+
+    /// <summary>Stores the options where the other members copy them from.</summary>
+    private BackupRepository Prepare(RepositoryChoice choice, BackupRepository? former)
+    {
+        AgentUser user = AgentUser.OwnerOf(node.Raft.DataDirectory);
+        // A new mount belongs to root. A directory with content keeps its owner.
+        if (user.IsRoot && choice.Location is ['/', ..] path && Directory.Exists(Path.GetDirectoryName(path)))
+        {
+            try
+            {
+                if (!Path.Exists(path) || (Account.OwnerOf(path) is null && new FileInfo(path).LinkTarget is null
+                    && Directory.EnumerateFileSystemEntries(path).All(static entry => Path.GetFileName(entry) == "lost+found"))) user.CreateDirectory(path);
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                // NFS often denies root. The probe shows whether the agent can write.
+            }
+        }
+        return user.Run(() =>
+        {
+            if (former is not null && DurableFile.ReadOrNull(former.OptionsFile) == choice.Text) return former;
+            var repository = new BackupRepository($"{choice.Location}#{RandomNumberGenerator.GetHexString(8, true)}", node.Raft.DataDirectory, node.Scope);
+            new PgBackRest(repository).SaveOptions(choice.Text);
+            return repository;
+        });
+    }
+
+    private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, long retention)
+    {
+        SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{retention}", SettingScalarKind.Number)));
+        if (settings.Backup.IsOn) return Map(("backup", backup));
+        backup = backup.Merge(Map(("schedule", Text("0 1 * * *")), ("full_schedule", Text("0 1 * * SUN")), ("verify_schedule", Text("0 5 * * SUN"))));
+        // archive_timeout limits the commits that are lost with all nodes.
+        SettingMap parameters = Map(("archive_command", new SettingNull()),
+            ("archive_timeout", Text(settings.Postgresql.Parameters.GetValueOrDefault("archive_timeout", "60s"))));
+        return Map(("backup", backup), ("postgresql", Map(("parameters", parameters))));
+    }
+
+    private async Task RestartAsync(ClusterView view, CancellationToken cancellation)
+    {
+        // Without a command, WAL would fill the disk if the setup ended here.
+        await PatchAsync(Map(("postgresql", Map(("parameters", Map(("archive_mode", Text("on")), ("archive_command", Text("/bin/true"))))))), cancellation);
+        await RollingRestart.RunAsync(cluster, view, new(), isCheck: false, force: true, terminal, cancellation);
+    }
+
+    private async Task PatchAsync(SettingMap change, CancellationToken cancellation)
+    {
+        ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Patch, "/config", (SettingValue)change, cancellation);
+        if (!answer.IsSuccess) throw answer.Unexpected();
+    }
+
+    private async Task<RepositoryResponse[]> StepAsync(string step, BackupRepository repository, (string Name, Uri Api)[] asked, CancellationToken cancellation)
+    {
+        RepositoryResponse[] answers = await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, new(step, repository.Name), StepLimit, cancellation)));
+        string[] problems =
+        [
+            .. asked.Zip(answers).Where(static pair => pair.Second.Problem is not null).GroupBy(static pair => pair.Second.Problem, static pair => pair.First.Name)
+                .Select(static same => $"  {string.Join(", ", same)}: {same.Key}."),
+        ];
+        return problems.Length == 0 ? answers
+            : throw new CliException($"The repository cannot be used, and the cluster is unchanged. Remove the cause, and repeat the command.\n{string.Join('\n', problems)}");
+    }
+
+    private void Confirm(string consequence)
+    {
+        if (isForced) return;
+        if (Console.IsInputRedirected) throw new CliException($"{consequence} To continue, repeat the command with --force.");
+        if (!terminal.Confirm($"{consequence} Continue?")) throw new CliException("Aborting; the cluster is unchanged.");
+    }
+}

@@ -1,0 +1,109 @@
+using System.Runtime.InteropServices;
+using Microsoft.Extensions.Logging.Abstractions;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Cli.Backups;
+
+/// <summary>The arguments of <c>init --from-repo</c>.</summary>
+internal sealed record RecoveryChoice(RepositoryChoice Repository, DateTimeOffset? Time, bool AcceptsDataLoss);
+
+/// <summary>Fills the first node of a new cluster from a repository. It only reads, because the old cluster may still use the repository.</summary>
+internal sealed class RepositorySource(RecoveryChoice choice, string scope, AgentUser user) : IDisposable
+{
+    // The new cluster must not write to the old cluster's archive.
+    private const string Detach = """
+        {"backup": null, "pause": null, "standby_cluster": null, "postgresql": {"recovery_conf": null, "create_replica_methods": null,
+         "parameters": {"archive_mode": "on", "archive_command": "/bin/true", "archive_library": null, "restore_command": null}}}
+        """;
+
+    private readonly BackupRepository repository =
+        new(choice.Repository.Location + "#", user.Run(static () => Directory.CreateTempSubdirectory("patroni-raft-").FullName), scope);
+    private StoredBackup backup = null!;
+
+    /// <summary>Chooses the backup and checks its WAL. Returns the PostgreSQL version.</summary>
+    public Task<int> ChooseAsync(CancellationToken cancellation) => user.RunAsync(async () =>
+    {
+        var tool = new PgBackRest(repository);
+        try
+        {
+            tool.SaveOptions(choice.Repository.Text);
+            tool.Configure(repository.Home);
+            await tool.CheckAsync(cancellation);
+            IReadOnlyList<StoredBackup> all = (await tool.ReadAsync(cancellation)).Backups;
+            backup = all.LastOrDefault(one => !(one.Ended.AddSeconds(1) > choice.Time)) ?? throw new CliException(all.Count == 0
+                ? $"{repository.Location} has no backup of the cluster {scope}. Check the path and the cluster's name."
+                : $"The oldest backup ended at {TimeText.Utc(all[0].Ended)}. Choose a later time.");
+            // PostgreSQL takes a missing segment for the end of the archive, unless it has a target.
+            return choice is { Time: null, AcceptsDataLoss: false } && await ArchiveAudit.FindHoleAsync(repository, backup, cancellation) is { } hole
+                ? throw new CliException($"The archive lacks WAL {hole}, and has later WAL. Put the files back, or add --accept-data-loss to stop there.")
+                : backup.Major;
+        }
+        catch (IOException error)
+        {
+            throw new CliException($"{ErrorText.Of(error)}. Check the location and the options of the repository.");
+        }
+    });
+
+    /// <summary>Puts the backup's dynamic configuration into the settings of a new cluster.</summary>
+    public SettingMap AddSettings(SettingMap shared)
+    {
+        SettingMap bootstrap = shared.Section("bootstrap"), old = SettingJson.ParseObject(backup.Configuration ?? "{}", []) ?? SettingMap.Empty;
+        SettingMap dynamic = bootstrap.Section("dcs").Merge(old).Merge(SettingJson.ParseObject(Detach, [])!);
+        // The old rules can name the addresses of the lost machines, so the agents' roles get rules of their own.
+        if (old.Find("postgresql.pg_hba") is SettingList rules && SettingJson.Write(rules) != SettingJson.Write(bootstrap.Find("dcs.postgresql.pg_hba")!))
+        {
+            IEnumerable<string> own = shared.Section("postgresql.authentication").Entries.Select(static role =>
+                $"hostssl {(role.Key == "replication" ? role.Key : "all")} {SettingReader.Text(((SettingMap)role.Value)["username"])} "
+                + $"{(role.Key == "superuser" ? "samehost" : "all")} scram-sha-256");
+            dynamic = dynamic.With("postgresql",
+                dynamic.Section("postgresql").With("pg_hba", Generation.ConfigurationTemplate.List(own.Union(SettingReader.Texts(rules)!))));
+        }
+        return shared.With("bootstrap", bootstrap.With("dcs", dynamic));
+    }
+
+    /// <summary>Leaves a recovered and stopped data directory, which the agent adopts.</summary>
+    public async Task RestoreAsync(NodeConfiguration node, Terminal terminal, CancellationToken cancellation)
+    {
+        RecoveryTarget target = choice.Time is { } time ? RecoveryTarget.At(time) : RecoveryTarget.Latest;
+        terminal.Output.WriteLine($"Restoring the backup {backup.Label} ({backup.Bytes >> 20} MiB), and replaying WAL to {target}.");
+        // Only status 1 means that the archive has no such file. A status above 125 stops the recovery.
+        string fetch = repository.RestoreCommand + (choice.AcceptsDataLoss ? "" : " || exit $(($? == 1 ? 1 : 126))");
+        CustomBootstrap method = repository.RestoreMethod with { RecoveryConf = ServerParameters.None.Add("restore_command", fetch) };
+        if (choice.Time is not null)
+            method = method with { Options = [new("target-time", target.Value)], RecoveryConf = method.RecoveryConf.Add(target.Parameter, target.Value) };
+        PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson)) with { CustomBootstrap = method };
+        string log = Path.Combine(settings.StateDirectory, "recovery.log");
+
+        using var interrupted = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        void Interrupt(PosixSignalContext signal)
+        {
+            signal.Cancel = true;
+            interrupted.Cancel();
+        }
+        using PosixSignalRegistration keyboard = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt),
+            termination = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt), hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
+        BootstrapResult result = await user.RunAsync(() =>
+        {
+            StateDirectory.Prepare(settings.StateDirectory);
+            new PgBackRest(repository).Configure(settings.DataDir);
+            var controller = new InstanceController(settings.DataDir, settings.Binary("postgres"), log, NullLogger<InstanceController>.Instance);
+            return new Bootstrap(settings, controller, NullLogger<Bootstrap>.Instance) { Stalled = terminal.Error.WriteLine }.RunAsync(interrupted.Token);
+        });
+        if (result is BootstrapResult.Failed failed)
+        {
+            throw new CliException($"The restore failed: {failed.Reason}.{(File.Exists(log) ? $" See {log}." : "")} "
+                + (failed.MovedTo is null ? "" : $"You can delete the incomplete data in {failed.MovedTo}. ")
+                + "Repeat the command after a repair, with an earlier --to, or with --accept-data-loss to stop at damaged WAL.");
+        }
+        terminal.Output.WriteLine("The new cluster does not write to the repository. After the other nodes have joined, run 'patroni-raft backup setup'.");
+    }
+
+    public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();
+}

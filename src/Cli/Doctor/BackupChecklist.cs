@@ -1,0 +1,30 @@
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Backups;
+using Patroni.Raft.Cli.Client;
+using static Patroni.Raft.Agent.Setup.Finding;
+
+namespace Patroni.Raft.Cli.Doctor;
+
+/// <summary>The items of the production checklist that concern backups.</summary>
+internal static class BackupChecklist
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
+    public static async Task<Finding[]> RunAsync(ApiClient api, ClusterView view, bool isStandbyCluster, CancellationToken cancellation)
+    {
+        if (await api.TryReadAsync<BackupsResponse>(api.Nodes[0], "/backups", cancellation) is not { } backups)
+            return [new("backups", Warning, "not checked, because the agent is older than version 0.4.0 or did not respond")];
+        if (isStandbyCluster) return [new("backups", Ok, backups.Summary)];
+        IEnumerable<Task<Finding>> archives = view.Members
+            .Where(member => member.State is "running" or "streaming" && (backups.Enabled || member == view.Leader) && ClusterView.Api(member) is not null)
+            .Select(async member => Of("archive", "the WAL archive is readable, and no file was found missing", Warning,
+                (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with { Node = member.Name });
+        return
+        [
+            new("backups", backups is { Enabled: true, Problems: [] } ? Ok : Warning, backups.Summary),
+            .. backups.Problems.Select(static problem => new Finding("backups", Warning, $"{problem.Message} [{problem.Code}]")),
+            .. await Task.WhenAll(archives),
+        ];
+    }
+}

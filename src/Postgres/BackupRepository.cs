@@ -1,0 +1,70 @@
+using System.Text;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres;
+
+/// <summary>A member's files and commands for a pgBackRest repository. pgBackRest's own configuration files are neither read nor written.</summary>
+/// <param name="Name">The value of <c>backup.repository</c>: the location, and a random part for each set of options.</param>
+/// <param name="RaftDirectory">Holds the files, because no clone, rewind or major upgrade copies or moves it.</param>
+/// <param name="Scope">The name of the cluster.</param>
+public sealed record BackupRepository(string Name, string RaftDirectory, string Scope)
+{
+    /// <summary>The name of the program, and of its replica and restore methods.</summary>
+    public const string Program = "pgbackrest";
+
+    /// <summary>The number under which members copy the options from each other. Positive numbers belong to major upgrades.</summary>
+    public long FileNumber => (long)StableHash.Of(Encoding.UTF8.GetBytes(Name)) | long.MinValue;
+
+    /// <summary>The directory or the bucket.</summary>
+    public string Location => Name.LastIndexOf('#') is > 0 and var end ? Name[..end] : Name;
+
+    /// <summary>The stanza.</summary>
+    public string Stanza => string.Concat(Scope.Select(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '-' ? letter : '_'));
+
+    /// <summary>The directory of all files.</summary>
+    public string Home => Path.Combine(RaftDirectory, Program);
+
+    /// <summary>The options that all members share, with the credentials. The file never changes.</summary>
+    public string OptionsFile => OptionsFileOf(RaftDirectory, FileNumber);
+
+    /// <summary>The generated configuration of this member.</summary>
+    public string ConfigFile => Path.ChangeExtension(OptionsFile, "conf");
+
+    /// <summary>The generated script of <see cref="RestoreMethod"/>.</summary>
+    public string RestoreScript => Path.ChangeExtension(OptionsFile, "restore");
+
+    /// <summary>The <c>archive_command</c>.</summary>
+    public string ArchiveCommand => $"{Command.Replace("%", "%%")} archive-push %p";
+
+    /// <summary>The <c>restore_command</c>.</summary>
+    public string RestoreCommand => $"{Command.Replace("%", "%%")} archive-get %f \"%p\"";
+
+    /// <summary>Restores a separate copy.</summary>
+    public CustomBootstrap RestoreMethod => new() { Name = Program, Command = $"/bin/sh {Quote(RestoreScript)}", MapTablespaces = true };
+
+    /// <summary>Creates a replica.</summary>
+    public ReplicaMethod ReplicaMethod => new()
+    { Name = Program, Command = $"{Command} --delta restore", KeepData = true, NoParams = true, NoLeader = true, AwaitedFile = ConfigFile };
+
+    internal string Command => $"{Program} --config={Quote(ConfigFile)} --stanza={Stanza}";
+
+    /// <summary>The options file with a given <see cref="FileNumber"/>.</summary>
+    public static string OptionsFileOf(string raftDirectory, long number) => Path.Combine(raftDirectory, Program, $"{number:x16}.options");
+
+    /// <summary>Whether an archive or restore command transfers no file.</summary>
+    public static bool IsPlaceholder(string? command) => command?.Trim() is null or "" or "(disabled)" or ":" or "true" or "/bin/true" or "/usr/bin/true";
+
+    /// <summary>Adds the repository to an instance's settings. The user's own commands stay.</summary>
+    public PostgresSettings AddTo(PostgresSettings settings) => settings with
+    {
+        Repository = this,
+        Parameters = IsPlaceholder(settings.Parameters.GetValueOrDefault("archive_command"))
+            ? settings.Parameters.SetItem("archive_command", ArchiveCommand)
+            : settings.Parameters,
+        RecoveryConf = settings.RecoveryConf.ContainsKey("restore_command") || settings.Parameters.ContainsKey("restore_command")
+            ? settings.RecoveryConf
+            : settings.RecoveryConf.SetItem("restore_command", RestoreCommand),
+    };
+
+    private static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
+}

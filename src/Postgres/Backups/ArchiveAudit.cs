@@ -1,0 +1,89 @@
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Archiving;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Backups;
+
+/// <summary>Compares the archive with the WAL that PostgreSQL believes to be archived. Changes nothing.</summary>
+public static class ArchiveAudit
+{
+    /// <summary>The message for a repository without the cluster's stanza.</summary>
+    public static string NoStanza(BackupRepository repository) =>
+        $"{repository.Location} has no stanza {repository.Stanza}; mount the repository, or run 'patroni-raft backup setup' again if it was emptied";
+
+    /// <summary>On the primary: the files that a recovery from the newest backup would miss, or null.</summary>
+    /// <param name="settings">An instance with a repository.</param>
+    /// <param name="state">A state from before the call, so that the listing includes all WAL that the state calls archived.</param>
+    /// <param name="cancellation">Ends the search.</param>
+    /// <exception cref="IOException">The repository cannot be read.</exception>
+    public static async Task<string?> FindGapAsync(PostgresSettings settings, ClusterState state, CancellationToken cancellation)
+    {
+        var tool = new PgBackRest(settings.Repository!);
+        RepositoryContents contents = await tool.ReadAsync(cancellation);
+        if (!contents.Exists) throw new IOException(NoStanza(settings.Repository!));
+        if (state.Backups is not { FullDue: null, Open: null } || state.Leader != settings.Name || state.IsStandbyCluster) return null;
+        if (contents.Backups is not [.., var newest] || newest.SystemIdentifier != state.SystemIdentifier) return "the repository has no backup of this cluster";
+        if (ArchiveState.Of(state) is not { } archive || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;
+        string? text = archive.Timeline.Value == 1 ? ""
+            : DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(archive.Timeline)));
+        if (text is null || TimelineHistory.Parse(archive.Timeline, text) is not { } history) return null;
+        WalSet missing = BackupRules.NeededWal(first.First, history.Forks, archive.Timeline, archive.SegmentBytes) - archive.Where(static _ => true)
+            - await tool.ListWalAsync(newest with { SegmentBytes = archive.SegmentBytes }, cancellation);
+        return missing.IsEmpty ? null
+            : $"the archive lacks WAL {missing.Ranges[0].Describe(archive.SegmentBytes)}, so a recovery from the backup {newest.Label} ends there";
+    }
+
+    /// <summary>Without a cluster: the first WAL files that are missing between a backup and the end of the archive, or null.</summary>
+    public static async Task<string?> FindHoleAsync(BackupRepository repository, StoredBackup backup, CancellationToken cancellation)
+    {
+        var tool = new PgBackRest(repository);
+        WalSet stored = await tool.ListWalAsync(backup, cancellation);
+        if (SegmentRange.Parse(backup.FirstSegment, backup.SegmentBytes) is not { } first) return null;
+        if (!stored.Contains(first)) return backup.FirstSegment;
+        TimelineId newest = stored.Ranges[^1].Timeline;
+        // PostgreSQL finds the newest timeline only if every history file before it exists.
+        for (uint number = first.Timeline.Value + 1; number <= newest.Value; number++)
+            if (!stored.Contains(SegmentRange.Of(new(number), 0))) return TimelineHistory.FileName(new(number));
+        string name = TimelineHistory.FileName(newest);
+        string text = newest == first.Timeline ? "" : await tool.RunAsync(["repo-get", $"archive/{repository.Stanza}/{backup.ArchiveId}/{name}"], cancellation);
+        if (TimelineHistory.Parse(newest, text) is not { } history) return name;
+        WalSet needed = BackupRules.NeededWal(first.First, history.Forks, newest, backup.SegmentBytes);
+        return (needed & stored).Ranges is [.., var last] && (needed.Before(last.Timeline, last.End) - stored).Ranges is [var hole, ..]
+            ? hole.Describe(backup.SegmentBytes)
+            : null;
+    }
+
+    /// <summary>On the primary: why its newest archived file cannot be fetched, or null. Works with every tool.</summary>
+    public static async Task<string?> WhyNotFetchedAsync(PostgresSettings settings, TimeSpan limit, CancellationToken cancellation)
+    {
+        await using LocalServer server = LocalServer.Of(settings, limit);
+        if (!await ArchivesAsync(settings, cancellation))
+            return "no WAL is archived, so there is no point-in-time recovery; run 'patroni-raft backup setup'";
+        if (await server.ScalarAsync("SELECT (last_failed_time > coalesce(last_archived_time, '-infinity'))::text FROM pg_stat_archiver", cancellation) == "true")
+            return "the last attempt to archive WAL failed; see the PostgreSQL log";
+        if (RestoreCommand.Of(settings.In(isReplica: true)) is null) return "the archive cannot be checked; set postgresql.recovery_conf.restore_command";
+        // A backup history file has the name of a segment that was archived before it.
+        string? name = await server.ScalarAsync("SELECT substring(last_archived_wal FROM '^([0-9A-F]{24})(?:$|.*backup$)') FROM pg_stat_archiver", cancellation);
+        if (string.IsNullOrEmpty(name)) return null;
+        using var call = new ArchiveCall(settings, name, $"doctor-{Guid.NewGuid():N}");
+        return await call.FetchAsync(limit, cancellation) == true ? null
+            : $"restore_command cannot fetch {name}, which PostgreSQL has archived; check archive_command and restore_command";
+    }
+
+    /// <summary>Whether the running server has a command or a library that archives.</summary>
+    public static async Task<bool> ArchivesAsync(PostgresSettings settings, CancellationToken cancellation) =>
+        await ShowAsync(settings, "archive_mode", cancellation) != "off"
+        && (!BackupRepository.IsPlaceholder(await ShowAsync(settings, "archive_command", cancellation))
+            || await ShowAsync(settings, "archive_library", cancellation) != "");
+
+    /// <summary>A setting of the running server. Unlike SHOW, it also gives <c>archive_command</c> while archiving is off.</summary>
+    public static async Task<string> ShowAsync(PostgresSettings settings, string name, CancellationToken cancellation)
+    {
+        await using LocalServer server = LocalServer.Of(settings, null);
+        return await server.ScalarAsync($"SELECT reset_val FROM pg_settings WHERE name = '{name}'", cancellation) ?? "";
+    }
+}

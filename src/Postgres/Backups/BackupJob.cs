@@ -1,0 +1,115 @@
+using System.Text;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Backups;
+
+/// <summary>The steps of a backup on the primary. A failure is an exception with a public message.</summary>
+/// <param name="settings">The instance.</param>
+/// <param name="backup">The cluster's settings.</param>
+/// <param name="progress">Receives the current step, which is public.</param>
+/// <param name="log">Receives the output of users' commands, which can contain credentials.</param>
+public sealed partial class BackupJob(PostgresSettings settings, BackupSettings backup, Action<string> progress, Action<string> log)
+{
+    // Linux limits one argument to 128 KiB.
+    private const int LongestAnnotation = 120_000;
+
+    private volatile string step = "";
+
+    /// <summary>Kills the programs that a crashed agent has left running.</summary>
+    public static void KillLeftovers(PostgresSettings settings) => new WriterMark(MarkOf(settings)).Kill();
+
+    /// <summary>Takes a backup, and returns its description.</summary>
+    public async Task<string> TakeAsync(bool isFull, string configJson, CancellationToken cancellation)
+    {
+        using var login = new ToolLogin(settings, purpose: "backup");
+        PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
+        string type = isFull ? "full" : "diff";
+        Dictionary<string, string> variables = new(login.Environment.Concat(Connection(address, settings.DataDir))) { ["BACKUP_TYPE"] = type };
+        if (settings.Repository is not { } repository)
+        {
+            await RunCommandAsync("backup.command", backup.Command!, variables, LimitOf("backup.command"), cancellation);
+            return "";
+        }
+        var tool = new PgBackRest(repository) { Limit = LimitOf("pgBackRest") };
+        Begin($"reading the repository {repository.Location}");
+        if (!(await tool.ReadAsync(cancellation)).Exists) throw new IOException(ArchiveAudit.NoStanza(repository));
+        await ArchiveAsync(cancellation);
+        if (isFull) await ArchiveHistoriesAsync(tool, repository, cancellation);
+
+        Begin("waiting for a checkpoint");
+        string config = Convert.ToBase64String(Encoding.UTF8.GetBytes(configJson));
+        ChildSpec spec = tool.Spec(
+        [
+            $"--type={type}", $"--repo1-retention-full={backup.Retention}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
+            $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
+            .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
+            "--log-level-console=detail", "backup",
+        ]);
+        await tool.RunAsync(spec with { Environment = variables, WritesTo = MarkOf(settings) }, line =>
+        {
+            if (Percentage().Match(line) is { Success: true, Value: var percent })
+                Begin(percent == "100" ? "archiving the last WAL, and expiring old backups" : $"copied {percent} %");
+        }, cancellation);
+        if ((await tool.ReadAsync(cancellation)).Backups is not [.., var newest] all) throw new IOException("the repository does not list the new backup");
+        return $"{newest.Label}, {newest.Bytes >> 20} MiB; the oldest backup is from {TimeText.Utc(all[0].Ended)}"
+            + (newest.HasPageErrors ? ". Warning: pages with invalid checksums were copied; run pg_amcheck" : "");
+    }
+
+    /// <summary>Archives all WAL up to now. Returns a position before the last record, and the last segment.</summary>
+    public async Task<(Lsn Target, string Segment)> ArchiveAsync(CancellationToken cancellation)
+    {
+        Begin("waiting for the current WAL to be archived");
+        await using LocalServer server = LocalServer.Of(settings, null);
+        Lsn target = Lsn.Parse((await server.ScalarAsync("SELECT pg_catalog.pg_current_wal_insert_lsn()::text", cancellation))!);
+        (ArchivedWal? wal, string? problem) = await new RestoredCopy(settings) { Limit = LimitOf("archive_command") }.ArchiveAsync(cancellation);
+        if (problem is not null) throw new IOException($"{problem}, and check that the repository is writable and has free space");
+        return (target, wal?.Segment ?? throw new IOException("archive_mode is off; turn it on, and run 'patroni-raft restart --rolling'"));
+    }
+
+    internal void Begin(string next) => progress(step = next);
+
+    /// <summary>Another tool may wait for a server whose work cannot be seen from here, so it has no default limit.</summary>
+    internal ProgressLimit LimitOf(string name) => new(name, backup.StallTimeoutMs is { } ms ? TimeSpan.FromMilliseconds(ms)
+        : settings.Repository is null ? ProgressLimit.CommandStandstill : TimeSpan.FromMinutes(30))
+    { Report = stall => progress(stall.Length > 0 ? $"{step}; {stall}" : step) };
+
+    internal Dictionary<string, string> Connection(PostgresAddress address, string dataDir) => new()
+    {
+        ["PGHOST"] = address.Host, ["PGPORT"] = $"{address.Port}", ["PGUSER"] = settings.Superuser.Username,
+        ["PGDATABASE"] = settings.Database, ["PGDATA"] = dataDir,
+    };
+
+    internal async Task RunCommandAsync(string key, string command, Dictionary<string, string> variables, ProgressLimit limit, CancellationToken cancellation)
+    {
+        if (ShellWords.Split(command) is not [var file, .. var arguments]) throw new IOException($"{key} has an unclosed quote");
+        Begin($"running {key}");
+        ChildSpec spec = ChildSpec.OfUser(file, arguments) with { Environment = variables, Progress = limit, WritesTo = MarkOf(settings) };
+        ToolResult result = await Tool.RunAsync(spec, onLine: log, cancellation: cancellation);
+        cancellation.ThrowIfCancellationRequested();
+        if (!result.IsSuccess) throw new IOException($"{key} failed ({result.Error ?? $"{result.Exit}"}); its output is in the agent's log on {settings.Name}");
+    }
+
+    /// <summary>The mark differs from the data directory's, so that no stop of PostgreSQL waits for a backup.</summary>
+    private static string MarkOf(PostgresSettings settings) => Path.Combine(settings.StateDirectory, "backup");
+
+    /// <summary>PostgreSQL archives a history file only once, so a new repository lacks those of earlier timelines.</summary>
+    private async Task ArchiveHistoriesAsync(PgBackRest tool, BackupRepository repository, CancellationToken cancellation)
+    {
+        string scratch = Path.Combine(repository.Home, "history");
+        foreach (string file in Directory.GetFiles(Path.Combine(settings.DataDir, "pg_wal"), "*.history"))
+        {
+            ToolResult found = await Tool.RunAsync(tool.Spec(["archive-get", Path.GetFileName(file), scratch]), cancellation: cancellation);
+            if (found.Exit?.Code == 1) await tool.RunAsync(["--no-archive-async", "archive-push", file], cancellation);
+        }
+        File.Delete(scratch);
+    }
+
+    [GeneratedRegex(@"(?<=, )\d+(?=(\.\d+)?%\))")]
+    private static partial Regex Percentage();
+}

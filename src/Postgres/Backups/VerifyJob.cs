@@ -1,0 +1,82 @@
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.DataSafety;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Backups;
+
+/// <summary>Restores the newest backup into a scratch directory, and replays WAL to a known position.</summary>
+/// <param name="settings">The live instance.</param>
+/// <param name="markFile">Names the scratch directory while it exists, so that the next agent can remove it after a crash.</param>
+public sealed class VerifyJob(PostgresSettings settings, string markFile)
+{
+    /// <summary>Returns the run with its result. The caller then calls <see cref="CleanUp"/>.</summary>
+    /// <exception cref="IOException">The verification could not be completed, which says nothing about the backup.</exception>
+    public async Task<BackupRun> RunAsync(
+        BackupRun run, BackupJob job, BackupSettings backup, CustomBootstrap method, Action<string> log, CancellationToken cancellation)
+    {
+        CleanUp();
+        PgBackRest? tool = settings.Repository is { } repository ? new(repository) { Limit = job.LimitOf("pgBackRest") } : null;
+        job.Begin("checking the repository and the free space");
+        await RequireRepositoryAsync();
+        var copy = new RestoredCopy(settings, CreateScratch(backup)) { Limit = job.LimitOf("the restore") };
+        if (RestoreRules.WhyNotBegun(await copy.SurveyAsync(cancellation), method.Name, method.MapTablespaces) is { } refusal) throw new IOException(refusal);
+        (RecoveryPlan? plan, string? problem) = await copy.PlanAsync(
+            RecoveryTarget.At(run.Target), ArchivedWal.TimelineOf(run.Segment), new Dictionary<TimelineId, DateTimeOffset>(), cancellation);
+        if (plan is null) throw new IOException(problem);
+
+        job.Begin($"restoring the newest backup, and replaying WAL to {run.Target}");
+        long startedMs = BootClock.NowMs;
+        problem = await copy.MakeAsync(method, plan with { Archived = new(run.Segment, run.Target) }, log, cancellation);
+        if (problem is not null)
+        {
+            log($"{problem}\n{DurableFile.Tail(copy.LogFile, 3000)}");
+            if (problem == RestoredCopy.NoSpace) throw new IOException("the disk was about to fill up; free up space, or set backup.verify_directory");
+            // An unreachable repository also looks like a missing file.
+            await RequireRepositoryAsync();
+            return run with { Status = BackupStatus.Unrestorable, Detail = tool?.Mask(problem) ?? $"the cause is in the agent's log on {settings.Name}" };
+        }
+        string result = $"restored and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
+        if (backup.VerifyCommand is { } check)
+        {
+            // The command is idle while the server works for it, so it has no limit.
+            await job.RunCommandAsync("backup.verify_command", check, job.Connection(new(copy.Note!.Sockets, settings.Port), copy.DataDir),
+                ProgressLimit.OfCommand("backup.verify_command", null), cancellation);
+        }
+        return run with { Status = BackupStatus.Succeeded, Detail = result };
+
+        async Task RequireRepositoryAsync()
+        {
+            if (tool is not null && !(await tool.ReadAsync(cancellation)).Exists) throw new IOException(ArchiveAudit.NoStanza(settings.Repository!));
+        }
+    }
+
+    /// <summary>Stops and deletes the copy, if there is one.</summary>
+    /// <exception cref="IOException">The copy remains.</exception>
+    public void CleanUp()
+    {
+        if (DurableFile.ReadOrNull(markFile) is not { } scratch) return;
+        if (new RestoredCopy(settings, scratch) is { Note: not null } copy && copy.Remove() is { } left) throw new IOException(left);
+        if (!LiveData.TryDelete(scratch, settings.DataDir)) throw new IOException($"{scratch} was not deleted, because the live data leads into it");
+        DurableFile.Delete(markFile);
+    }
+
+    private string CreateScratch(BackupSettings backup)
+    {
+        string data = Libc.RealPath(settings.DataDir) ?? settings.DataDir, parent = backup.VerifyDirectory ?? Path.GetDirectoryName(data)!;
+        string[] live = [data, .. Directory.GetFileSystemEntries(Path.Combine(data, "pg_tblspc"))];
+        string? problem = !Directory.Exists(parent) ? "it does not exist"
+            : live.Any(part => LiveData.Contains(part, parent)) ? "it is part of the live data"
+            : DirectoryAccess.WhyNotWritten(parent);
+        if (problem is not null) throw new IOException($"{parent} cannot hold the copy: {problem}; set backup.verify_directory to another directory");
+        string scratch = Path.Combine(Libc.RealPath(parent)!, $"{Path.GetFileName(data)}.verify-{Guid.NewGuid():N}");
+        StateDirectory.Create(Path.GetDirectoryName(markFile)!);
+        DurableFile.Write(markFile, scratch);
+        StateDirectory.Create(scratch);
+        return scratch;
+    }
+}

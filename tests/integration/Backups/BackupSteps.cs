@@ -1,0 +1,47 @@
+using System.Text.Json.Nodes;
+using Patroni.Raft.IntegrationTests.Setup;
+
+namespace Patroni.Raft.IntegrationTests.Backups;
+
+/// <summary>Steps that the backup tests share.</summary>
+internal static class BackupSteps
+{
+    public static Task<Printed> BackupAsync(this SetupCluster cluster, SetupNode node, params string[] arguments) =>
+        cluster.MustAsync(["backup", .. arguments, "-c", node.File]);
+
+    public static Task SetAsync(this SetupCluster cluster, SetupNode node, params string[] settings) =>
+        cluster.MustAsync(["edit-config", "-c", node.File, "--force", .. settings.SelectMany(static setting => new[] { "--set", setting })]);
+
+    /// <summary>Sets a repository up without schedules, so that the time of day cannot start a run.</summary>
+    public static async Task SetUpAsync(this SetupCluster cluster, SetupNode node, params string[] arguments)
+    {
+        await cluster.BackupAsync(node, ["setup", .. arguments]);
+        await cluster.SetAsync(node, "backup.schedule=", "backup.full_schedule=", "backup.verify_schedule=");
+        await node.RunAsync("no open run", static run => run["ended_unix_ms"] is not null);
+    }
+
+    /// <summary>The warnings of doctor about backups and the archive.</summary>
+    public static async Task<string> WarningsAsync(this SetupCluster cluster, SetupNode node) => string.Join('\n',
+        JsonNode.Parse((await cluster.TryAsync("doctor", "-c", node.File, "-f", "json")).Output)!.AsArray()
+            .Where(static finding => (string?)finding!["check"] is "backups" or "archive" && (string?)finding["status"] != "ok")
+            .Select(static finding => finding!["message"]));
+
+    /// <summary>Waits until the newest run meets a condition.</summary>
+    public static Task<JsonNode> RunAsync(this SetupNode node, string what, Func<JsonNode, bool> condition, int seconds = 240) => Wait.ForAsync(what,
+        async () => (await node.GetAsync("/backups")).Json?["runs"]?.AsArray().LastOrDefault() is { } run && condition(run) ? run : null, seconds);
+
+    public static Task<JsonNode> SucceedsAsync(this SetupNode node, string kind, string cause) =>
+        node.RunAsync($"a {kind} run because of {cause}", run => $"{run["kind"]} {run["cause"]} {run["status"]}" == $"{kind} {cause} succeeded");
+
+    /// <summary>Writes a row, and returns its WAL segment when the cluster knows that the segment is archived.</summary>
+    public static async Task<string> ArchiveRowAsync(this SetupNode primary)
+    {
+        await primary.SqlAsync("CREATE TABLE IF NOT EXISTS orders (id int); INSERT INTO orders VALUES (1)");
+        string segment = (await primary.SqlAsync("SELECT pg_walfile_name(pg_switch_wal())"))!;
+        await Wait.UntilAsync($"{segment} in the archive", async () => (await primary.GetAsync("/archive")).Json?["unarchived"] is JsonArray and [var open]
+            && string.CompareOrdinal((string?)open!["first"], segment) > 0);
+        return segment;
+    }
+
+    public static string Stored(string repository, string segment) => Directory.GetFiles(repository, segment + "-*", SearchOption.AllDirectories).Single();
+}

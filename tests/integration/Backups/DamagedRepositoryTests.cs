@@ -1,0 +1,97 @@
+using Patroni.Raft.IntegrationTests.Setup;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Backups;
+
+/// <summary>Damage is found and named, the database keeps serving, and a new full backup follows.</summary>
+public sealed class DamagedRepositoryTests
+{
+    [Fact]
+    public Task Each_loss_of_the_newest_backup_leads_to_a_full_backup() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        string repository = Path.Combine(cluster.Root, "repository"), space = Directory.CreateDirectory(Path.Combine(cluster.Root, "space")).FullName;
+        await cluster.InitAsync(a);
+        await cluster.RefusedAsync("rolling restart", "backup", "setup", "-c", a.File, "--repo", repository);
+        await cluster.SetUpAsync(a, "--repo", repository, "--force");
+
+        string segment = await a.ArchiveRowAsync();
+        File.Delete(BackupSteps.Stored(repository, segment));
+        await cluster.RefusedAsync(segment, "backup", "verify", "-c", a.File);
+        await a.SucceedsAsync("full", "gap");
+
+        File.Delete(BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync()));
+        Assert.Contains($"the archive lacks WAL {segment}", await cluster.WarningsAsync(a));
+        await a.SucceedsAsync("full", "gap");
+
+        using (FileStream bundle = File.OpenWrite(Path.Combine(repository, "backup/main/latest/bundle/1"))) bundle.Write(new byte[100_000]);
+        await cluster.RefusedAsync("verification on a failed", "backup", "verify", "-c", a.File);
+        await a.SucceedsAsync("full", "gap");
+
+        // The WAL names the live directory of this tablespace.
+        await a.SqlAsync($"CREATE TABLESPACE space LOCATION '{space}'");
+        await a.SqlAsync("ALTER TABLE orders SET TABLESPACE space");
+        await cluster.RefusedAsync("a tablespace was created after the backup", "backup", "verify", "-c", a.File);
+        await a.SucceedsAsync("full", "gap");
+        Assert.Contains("verify.failed", (await a.GetAsync("/metrics")).Body);
+
+        await cluster.SetAsync(a, $"backup.verify_command=psql -XAt -o {cluster.Root}/seen -c 'DROP TABLE orders' -c CHECKPOINT "
+            + "-c 'SHOW archive_mode' -c 'SHOW listen_addresses' -c 'SHOW max_worker_processes'");
+        await cluster.BackupAsync(a, "verify");
+        Assert.Equal("DROP TABLE\nCHECKPOINT\noff\n\n0\n", await File.ReadAllTextAsync($"{cluster.Root}/seen"));
+        Assert.Equal("2", await a.SqlAsync("SELECT count(*) FROM orders"));
+        Assert.Empty(Directory.GetFiles(Path.Combine(repository, "archive"), "*.history", SearchOption.AllDirectories));
+        Assert.Empty(Directory.GetDirectories(cluster.Root, "*.verify-*"));
+        Assert.Equal("", await cluster.WarningsAsync(a));
+
+        await a.SqlAsync("SELECT 1 FROM pg_create_restore_point('before')");
+        await a.SqlAsync("DROP TABLE orders");
+        await cluster.MustAsync("restore", "-c", a.File, "--to-name", "before", "--force");
+        await cluster.MustAsync("restore", "-c", a.File, "--accept", "--force");
+        await a.SucceedsAsync("full", "restore");
+        Assert.Equal("2", await a.SqlAsync("SELECT count(*) FROM orders"));
+
+        // The agent dies while the copy runs.
+        await cluster.SetAsync(a, "backup.verify_command=sleep 1000");
+        await cluster.BackupAsync(a, "verify", "--no-wait");
+        await a.RunAsync("the check command", static run => $"{run["message"]}".Contains("backup.verify_command"));
+        await a.CrashAsync();
+        await cluster.InitAsync(a);
+        await a.RunAsync("the end of the run", static run => (string?)run["status"] == "interrupted");
+        await Wait.UntilAsync("the removal of the copy", () => Directory.GetDirectories(cluster.Root, "*.verify-*").Length == 0);
+
+        await a.ArchiveRowAsync();
+        File.Delete(BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync()));
+        await a.ArchiveRowAsync();
+        await a.CrashAsync();
+        Directory.Delete(space, recursive: true);
+        string[] rebuild = ["init", "main", "--from-repo", repository, .. cluster["new"].Options];
+        await cluster.RefusedAsync(segment, rebuild);
+        await cluster.MustAsync([.. rebuild, "--accept-data-loss"]);
+        Assert.Equal("3", await cluster["new"].SqlAsync("SELECT count(*) FROM orders"));
+    });
+
+    [Fact]
+    public Task Another_tool_keeps_its_archive_and_plugs_in_as_a_command() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        string archive = Directory.CreateDirectory(Path.Combine(cluster.Root, "archive")).FullName, script = Path.Combine(cluster.Root, "tool");
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetAsync(a, $"postgresql.parameters.archive_command=cp %p {archive}/%f", $"postgresql.recovery_conf.restore_command=cp {archive}/%f %p");
+        await Wait.UntilAsync("the command", async () => await a.SqlAsync("SHOW archive_command") != "/bin/true");
+        await cluster.RefusedAsync("archive_command is already set", "backup", "setup", "-c", a.File, "--repo", archive, "--force");
+
+        await File.WriteAllTextAsync(script, $"pg_dump -f {cluster.Root}/$BACKUP_TYPE.sql");
+        string segment = await a.ArchiveRowAsync();
+        await cluster.SetAsync(a, $"backup.command=sh {script}");
+        await a.SucceedsAsync("full", "setup");
+        Assert.Contains("orders", await File.ReadAllTextAsync($"{cluster.Root}/full.sql"));
+        Assert.Equal("", await cluster.WarningsAsync(a));
+
+        File.Delete(Path.Combine(archive, segment));
+        await File.WriteAllTextAsync(script, "echo password=hidden; exit 3");
+        await cluster.RefusedAsync("backup.command failed", "backup", "now", "-c", a.File);
+        Assert.Matches($"(?s)backup.failed.*cannot fetch {segment}", await cluster.WarningsAsync(a));
+        Assert.DoesNotContain("hidden", (await a.GetAsync("/events")).Body);
+    });
+}

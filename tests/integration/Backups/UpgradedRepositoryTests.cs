@@ -1,0 +1,40 @@
+using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Backups;
+
+/// <summary>A major upgrade needs no hook with <c>backup setup</c>.</summary>
+public sealed class UpgradedRepositoryTests
+{
+    [Fact]
+    public async Task An_upgrade_and_a_rollback_each_lead_to_a_full_backup_that_restores()
+    {
+        await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm, 15, 17, "postgresql/15/main-ha");
+        string tools = Directory.CreateDirectory(Path.Combine(cluster.Root, "tools")).FullName;
+        foreach (TestNode node in cluster.Nodes) node.Prefix = ["env", $"PATH={tools}:{Environment.GetEnvironmentVariable("PATH")}"];
+        cluster.Document["bootstrap"]!["dcs"]!["postgresql"]!["parameters"]!["archive_mode"] = "on";
+        cluster.WriteFile();
+        await cluster.FormAndRunAsync(async () =>
+        {
+            Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "setup", "--repo", $"{cluster.Root}/repository", "--name", "node1")}");
+            if (Version.Parse((await Shell.MustAsync("pgbackrest", "version")).Split(' ')[1]) < new Version(2, 52))
+            {
+                Assert.Contains("a pgBackRest that supports PostgreSQL 17", (await cluster.UpgradeAsync(1, "--to", "17", "--check")).Error);
+                File.CreateSymbolicLink($"{tools}/pgbackrest", Path.GetFullPath($"{await OtherPostgres.BinariesAsync(17)}/../../../../bin/pgbackrest"));
+            }
+
+            await cluster.UpgradeAsync(0, "--to", "17");
+            await VerifyAsync(cluster, backups: 1);
+            await cluster.UpgradeAsync(0, "rollback");
+            await cluster.AllRunAsync(15);
+            await VerifyAsync(cluster, backups: 2);
+        });
+    }
+
+    private static async Task VerifyAsync(TestCluster cluster, int backups)
+    {
+        await Wait.UntilAsync("the full backup", async () => backups == (await cluster.Nodes[1].GetAsync("/backups")).Json?["runs"]?.AsArray()
+            .Count(static run => $"{run!["kind"]} {run["cause"]} {run["status"]}" == "full upgrade succeeded"));
+        Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "verify")}");
+    }
+}
