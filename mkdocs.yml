@@ -35,6 +35,7 @@ nav:
       - install.md
       - tutorial.md
       - production.md
+      - setup.md
       - manual-setup.md
       - automation.md
       - migration.md

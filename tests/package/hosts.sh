@@ -67,7 +67,7 @@ prepare_hosts() {
     'LogLevel ERROR' 'ConnectTimeout 30' 'ControlMaster auto' "ControlPath $dir/hosts/%h.ssh" 'ControlPersist 600' >>"$dir/ssh_config"
 }
 
-# Boots three fresh hosts. Each runs the cluster that Debian's PostgreSQL package creates. Arguments go to systemd-nspawn.
+# Boots three fresh hosts. Each runs the cluster that Debian's PostgreSQL package creates. Arguments go to systemd-nspawn, with the name for %host.
 boot_hosts() {
   local name own
   for name in "${hosts[@]}"; do
@@ -76,7 +76,7 @@ boot_hosts() {
     echo "$name" >"$own/etc/hostname"
     printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$own/etc/hosts"
     tr -d - </proc/sys/kernel/random/uuid >"$own/etc/machine-id"
-    start_host "$name" "$dir/host" --boot "$@" || return
+    start_host "$name" "$dir/host" --boot "${@//\%host/$name}" || return
   done
   for name in "${hosts[@]}"; do
     until_holds on "$name" true || { tail "$dir/hosts/$name/console"; return 1; }

@@ -10,7 +10,7 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// <c>docs/backup.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
+/// <c>docs/backup.md</c> and <c>own-pgbackrest.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
 /// Also checks the statements of <c>docs/point-in-time-recovery.md</c>.
 /// </summary>
 public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<BackupTests.Machines>
@@ -184,7 +184,9 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
     internal sealed class Site : IAsyncDisposable
     {
         private readonly ProductOnPath product = new("patroni-raft");
-        private readonly string[] page = File.ReadAllLines(RunbookTests.PathOf("backup.md"));
+        private readonly string[] page =
+            [.. File.ReadAllLines(RunbookTests.PathOf("../tests/integration/CommandLine/own-pgbackrest.md")), "## End",
+                .. File.ReadAllLines(RunbookTests.PathOf("backup.md")), "## End"];
 
         public Site()
         {
