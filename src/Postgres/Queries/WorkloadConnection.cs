@@ -6,7 +6,7 @@ namespace Patroni.Raft.Postgres.Queries;
 /// <param name="connectionString">In Npgsql's format, without pooling.</param>
 public sealed class WorkloadConnection(string connectionString) : IAsyncDisposable
 {
-    private readonly NpgsqlDataSource source = new NpgsqlSlimDataSourceBuilder(connectionString).Build();
+    private readonly NpgsqlDataSource source = new NpgsqlSlimDataSourceBuilder(connectionString).EnableTransportSecurity().Build();
     private NpgsqlConnection? connection;
     private bool warned;
 

@@ -9,27 +9,44 @@ internal sealed class BackupArchive
 
     public BackupArchive(string root)
     {
-        // A backup fails unless archive_command contains this word.
         directory = Path.Combine(root, "pgbackrest");
         Directory.CreateDirectory(Calls);
         Directory.CreateDirectory(Repository);
+        string real = Environment.GetEnvironmentVariable("PATH")!.Split(':').Select(static place => $"{place}/pgbackrest").First(File.Exists);
+        File.WriteAllText($"{directory}/pgbackrest", $"""
+            #!/bin/sh
+            case "$2 $3" in
+              *archive-push*) exec sh {directory}/push "$@" ;;
+              *archive-get*) exec sh {directory}/get "$@" ;;
+            esac
+            exec {real} "$@"
+            """);
+        File.SetUnixFileMode($"{directory}/pgbackrest", UnixFileMode.UserRead | UnixFileMode.UserExecute);
         // A call that is killed leaves its file behind.
         File.WriteAllText($"{directory}/push", $"""
-            echo "$PWD: $1" >{Calls}/$$
-            sleep "$(cat {directory}/push-delay)" && pgbackrest --stanza=main archive-push "$1"
+            echo "$PWD: $*" >{Calls}/$$
+            sleep "$(cat {directory}/push-delay)" && {real} "$@"
             status=$?
             [ $status -gt 128 ] || rm {Calls}/$$
             exit $status
             """);
         File.WriteAllText($"{directory}/get", $"""
-            sleep "$(cat {directory}/get-delay)" && exec pgbackrest --stanza=main archive-get "$1" "$2"
+            sleep "$(cat {directory}/get-delay)" && exec {real} "$@"
             """);
         Delay(Slowness.None);
     }
 
     public string Repository => $"{directory}/repository";
-    public string ArchiveCommand => $"sh {directory}/push %p";
-    public string RestoreCommand => $"sh {directory}/get %f %p";
+    public string ArchiveCommand => $"{directory}/pgbackrest --stanza=main archive-push %p";
+    public string RestoreCommand => $"{directory}/pgbackrest --stanza=main archive-get %f %p";
+
+    /// <summary>The command prefix with which an agent's own pgBackRest commands are delayed too.</summary>
+    public string[] Delayed => ["env", $"PATH={directory}:{Environment.GetEnvironmentVariable("PATH")}"];
+
+    /// <summary>The backup from which a restore starts. A later one, which the agents take after a gap, would hide that gap.</summary>
+    public string? Label { get; private set; }
+
+    public void UseNewestBackup() => Label = new FileInfo($"{Repository}/backup/main/latest").LinkTarget;
 
     /// <summary>The process ids of the running calls of <c>archive_command</c>.</summary>
     public IReadOnlyList<int> RunningCalls => ProcessControl.Where(id => File.Exists($"{Calls}/{id}")

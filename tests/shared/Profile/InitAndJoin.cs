@@ -8,14 +8,14 @@ namespace Patroni.Raft.Tests.Shared;
 /// Sets nodes up as the manual does for other service managers: <c>init</c> or <c>join</c> with <c>--no-start</c>,
 /// an edit of the generated file, and <c>run</c>.
 /// </summary>
-internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options, PgBouncer pooler)
+internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
 {
     /// <summary>The first node creates the cluster. The other nodes receive the shared settings from <c>join</c>.</summary>
-    public async Task StartAsync(HarnessNode node, string site, JsonObject shared)
+    public async Task PrepareAsync(HarnessNode node)
     {
         HarnessNode first = cluster.Nodes[0];
         string[] verb = node == first
-            ? ["init", ProductionProfile.Scope]
+            ? ["init", ProductionProfile.Scope, "--production"]
             : ["join", (await RunAsync(first, ["token", "-c", first.ClusterFile])).Trim()];
         await RunAsync(node,
         [
@@ -23,11 +23,17 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options, PgBo
             "--port", $"{node.PostgresPort}", "--api-port", $"{node.ApiPort}", "--raft-port", $"{node.RaftPort}",
             "--data-dir", node.DataDirectory, "--raft-dir", node.RaftDirectory, "--bin-dir", cluster.PostgresBinaries,
         ]);
+    }
+
+    public async Task StartAsync(HarnessNode node, string site, JsonObject shared, PgBouncer pooler)
+    {
         string written = await File.ReadAllTextAsync(node.ClusterFile);
         JsonNode file = JsonNode.Parse(SettingJson.Write(ConfigurationFiles.Parse(written, node.ClusterFile, [])!))!;
-        if (node == first)
+        if (node == cluster.Nodes[0])
         {
             file.Merge(shared);
+            // The tests expect that every voter can take over, as with Patroni.
+            file["bootstrap"]!["dcs"]!["synchronous_cross_site"] = "any";
             file["pooler"] = PgBouncer.Section(pooler);
             file["raft"]!["join"] = new JsonArray(node.ApiUrl);
             // The manual asks for ten times the round trip.
@@ -40,7 +46,7 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options, PgBo
         node.Start();
     }
 
-    private async Task<string> RunAsync(HarnessNode node, string[] arguments)
+    public async Task<string> RunAsync(HarnessNode node, string[] arguments)
     {
         string[] command = [.. node.Prefix, .. node.Executable, .. arguments];
         Printed printed = await Product.RunProgramAsync(cluster.Root, command[0], command[1..], seconds: 300);

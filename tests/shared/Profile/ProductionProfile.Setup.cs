@@ -8,6 +8,9 @@ internal sealed partial class ProductionProfile
     private const int ReplayMillisecondsPerWalPage = 20;
     private readonly Stack<object> owned = new();
 
+    /// <summary>Null if another HA manager runs the nodes.</summary>
+    private InitAndJoin? Commands => options.StartOtherManager is null ? new(cluster, options) : null;
+
     /// <summary>The same path on all nodes. Each node mounts its own directory there.</summary>
     private string Tablespace => Path.Combine(cluster.Root, "tablespace");
 
@@ -22,22 +25,29 @@ internal sealed partial class ProductionProfile
             addresses: [proxyAddress, .. Nodes.Select(static node => node.Address)]);
         var tls = new TlsFiles(certificate, key, authority.Certificate);
 
-        await PrepareHostsAsync(tls);
+        await PrepareHostsAsync();
+        HarnessNode first = Nodes[0];
+        if (Commands is not null)
+        {
+            await Commands.PrepareAsync(first);
+            tls = tls with { Authority = Path.Combine(cluster.Root, "ca.crt") };
+            File.Copy(Path.Combine(first.RaftDirectory, "tls", "ca.crt"), tls.Authority);
+        }
+        foreach (HarnessNode node in Nodes) Rest.Trust(node.ApiUrl, tls.Authority, ProfileSettings.ApiUser, ProfileSettings.ApiPassword);
         Proxy = Own(await Haproxy.StartAsync(cluster, tls.Authority, address: proxyAddress));
         Pooler = Own(await PgBouncer.StartAsync(cluster, Proxy.WritePort, address: proxyAddress, tls: tls));
 
-        HarnessNode first = Nodes[0];
         await StartNodeAsync(first, tls);
         await Wait.UntilAsync("the logical slot on the first primary", async () => await first.IsPrimaryAsync()
             && await first.TrySqlAsync($"SELECT confirmed_flush_lsn IS NOT NULL {FromSlot}") is true);
-        await Archive.RunAsync(first.Prefix, "stanza-create");
         await CreateTablesAsync(first);
-        await BackUpAsync();
+        await SetUpBackupsAsync(first);
         Consumer = Own(new FeedReader(cluster, Slot, confirmsIdleWal: true));
         // A cancelled commit would be acknowledged without a standby, so a timeout breaks the connection.
         Writer = Own(new Writer([$"{Pooler.ConnectionString};Cancellation Timeout=-1"], TimeSpan.FromMilliseconds(10)));
         foreach (HarnessNode node in Nodes.Skip(1))
         {
+            if (Commands is not null) await Commands.PrepareAsync(node);
             await StartNodeAsync(node, tls);
             // join checks the ports of all members, so a restart for the slot copy must be over.
             await SettleAsync(absent: [.. Nodes.SkipWhile(other => other != node).Skip(1)]);
@@ -61,18 +71,17 @@ internal sealed partial class ProductionProfile
         return part;
     }
 
-    private async Task PrepareHostsAsync(TlsFiles tls)
+    private async Task PrepareHostsAsync()
     {
         Directory.CreateDirectory(Tablespace);
         foreach (HarnessNode node in Nodes)
         {
             MountNamespace mounts = Own(new MountNamespace());
             await mounts.MountAsync(Directory.CreateDirectory(node.DataDirectory + "-tablespace").FullName, Tablespace);
-            string[] backup = Archive.Configure(node.Name, node.DataDirectory, node.Directory, node.PostgresPort);
+            string[] backup = Commands is null ? Archive.Configure(node.Name, node.DataDirectory, node.Directory, node.PostgresPort) : Archive.Delayed;
             node.Prefix = [.. mounts.Prefix, .. node.Prefix, .. backup];
             node.ClusterFile = Path.Combine(cluster.Root, node.Name + ".yml");
             node.ApiScheme = "https";
-            Rest.Trust(node.ApiUrl, tls.Authority, ProfileSettings.ApiUser, ProfileSettings.ApiPassword);
         }
         slowCalls = await SlowCalls.InstallAsync(cluster);
         if (options is { MaximumLatency: > 0, Network: { } network }) sites = Own(new SiteDelay(network, [1, 2], [3, 4]));
@@ -80,13 +89,28 @@ internal sealed partial class ProductionProfile
 
     private Task StartNodeAsync(HarnessNode node, TlsFiles tls)
     {
-        JsonObject shared = ProfileSettings.Shared(tls, Archive, options);
+        JsonObject shared = ProfileSettings.Shared(options);
         string site = Nodes.Take(2).Contains(node) ? "east" : "west";
         if (options.StartOtherManager is not { } start)
-            return new InitAndJoin(cluster, options, Pooler).StartAsync(node, site, shared);
+            return Commands!.StartAsync(node, site, shared, Pooler);
+        shared.Merge(ProfileSettings.ByHand(tls, Archive));
         shared.Merge(ProfileSettings.Own(node));
         start(node, shared);
         return Task.CompletedTask;
+    }
+
+    private async Task SetUpBackupsAsync(HarnessNode primary)
+    {
+        if (Commands is null)
+        {
+            await Archive.RunAsync(primary.Prefix, "stanza-create");
+            await BackUpAsync();
+            return;
+        }
+        await Commands.RunAsync(primary, ["backup", "setup", "--repo", Archive.Repository, "--retention", "9999", "-c", primary.ClusterFile]);
+        // A run must not depend on the time of day.
+        await PatchAsync("""{ "backup": { "schedule": null, "full_schedule": null, "verify_schedule": null } }""");
+        Archive.UseNewestBackup();
     }
 
     private async Task CreateTablesAsync(HarnessNode primary)

@@ -50,7 +50,12 @@ internal sealed partial class ProductionProfile(ICluster cluster, ProfileOptions
         await node.TrySqlAsync($"SELECT count(*) > 0 {FromSlot}") is not false;
 
     /// <summary>Takes a full backup, from which <see cref="RestoreCheck"/> starts from now on.</summary>
-    public async Task BackUpAsync() => await Archive.RunAsync((await PrimaryAsync()).Prefix, "backup", "--type=full");
+    public async Task BackUpAsync()
+    {
+        HarnessNode primary = await PrimaryAsync();
+        await (Commands?.RunAsync(primary, ["backup", "now", "--full", "-c", primary.ClusterFile]) ?? Archive.RunAsync(primary.Prefix, "backup", "--type=full"));
+        Archive.UseNewestBackup();
+    }
 
     /// <summary>Replaces the current slowness.</summary>
     public async Task SlowDownAsync(Slowness slowness)

@@ -8,31 +8,25 @@ internal static class ProfileSettings
     public const string ApiUser = "admin", ApiPassword = "only-for-the-production-profile";
 
     /// <summary>The same on all nodes.</summary>
-    public static JsonObject Shared(TlsFiles tls, BackupArchive archive, ProfileOptions options)
+    public static JsonObject Shared(ProfileOptions options)
     {
-        string verified = $$""" "sslmode": "verify-ca", "sslrootcert": "{{tls.Authority}}" """;
         JsonObject settings = JsonNode.Parse($$"""
             {
               "restapi": {
-                "authentication": { "username": "{{ApiUser}}", "password": "{{ApiPassword}}" },
-                "certfile": "{{tls.Certificate}}", "keyfile": "{{tls.Key}}", "cafile": "{{tls.Authority}}"
+                "authentication": { "username": "{{ApiUser}}", "password": "{{ApiPassword}}" }
               },
               "bootstrap": {
                 "dcs": {
-                  "synchronous_mode": "quorum",
                   "slots": {
                     "{{ProductionProfile.Slot}}": { "type": "logical", "database": "postgres", "plugin": "test_decoding" }
                   },
                   "postgresql": {
                     "use_pg_rewind": true,
                     "parameters": {
-                      "ssl": "on", "ssl_cert_file": "{{tls.Certificate}}", "ssl_key_file": "{{tls.Key}}",
-                      "archive_mode": "on", "archive_command": "{{archive.ArchiveCommand}}", "archive_timeout": 60,
                       "wal_level": "logical", "max_wal_size": "256MB", "shared_buffers": "128MB",
                       "password_encryption": "scram-sha-256", "lc_messages": "C", "log_checkpoints": "on",
                       "log_min_messages": "log", "log_min_error_statement": "panic"
                     },
-                    "recovery_conf": { "restore_command": "{{archive.RestoreCommand}}" },
                     "pg_hba": [
                       "local all all trust", "hostssl all all all scram-sha-256",
                       "hostssl replication replicator all scram-sha-256"
@@ -42,19 +36,40 @@ internal static class ProfileSettings
               },
               "postgresql": {
                 "authentication": {
-                  "superuser": { "password": "{{HarnessNode.SuperuserPassword}}", {{verified}} },
-                  "replication": { {{verified}} },
-                  "rewind": { {{verified}} }
+                  "superuser": { "password": "{{HarnessNode.SuperuserPassword}}" }
                 }
               }
             }
             """)!.AsObject();
         JsonNode dynamic = settings["bootstrap"]!["dcs"]!;
-        // The workload of the chaos tests has no TLS.
-        if (options.Network is { } network)
-            dynamic["postgresql"]!["pg_hba"]!.AsArray().Add($"host all all {network.ClientAddress}/32 scram-sha-256");
         dynamic.Merge(JsonNode.Parse(options.Dynamic)!);
         return settings;
+    }
+
+    /// <summary>What <c>init --production</c> and <c>backup setup</c> would configure.</summary>
+    public static JsonNode ByHand(TlsFiles tls, BackupArchive archive)
+    {
+        string verified = $$""" "sslmode": "verify-ca", "sslrootcert": "{{tls.Authority}}" """;
+        return JsonNode.Parse($$"""
+            {
+              "restapi": { "certfile": "{{tls.Certificate}}", "keyfile": "{{tls.Key}}", "cafile": "{{tls.Authority}}" },
+              "bootstrap": {
+                "dcs": {
+                  "synchronous_mode": "quorum",
+                  "postgresql": {
+                    "parameters": {
+                      "ssl": "on", "ssl_cert_file": "{{tls.Certificate}}", "ssl_key_file": "{{tls.Key}}",
+                      "archive_mode": "on", "archive_command": "{{archive.ArchiveCommand}}", "archive_timeout": 60
+                    },
+                    "recovery_conf": { "restore_command": "{{archive.RestoreCommand}}" }
+                  }
+                }
+              },
+              "postgresql": {
+                "authentication": { "superuser": { {{verified}} }, "replication": { {{verified}} }, "rewind": { {{verified}} } }
+              }
+            }
+            """)!;
     }
 
     /// <summary>Different on each node.</summary>

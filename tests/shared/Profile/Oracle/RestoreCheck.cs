@@ -53,7 +53,7 @@ internal static class RestoreCheck
     {
         string data = Path.Combine(directory, "data");
         string[] prefix = profile.Archive.Configure("restored", data, directory, 5432);
-        await profile.Archive.RunAsync(prefix, "restore", $"--tablespace-map-all={directory}/tablespaces");
+        await profile.Archive.RunAsync(prefix, "restore", $"--set={profile.Archive.Label}", $"--tablespace-map-all={directory}/tablespaces");
         // This server must neither stream nor archive.
         await File.WriteAllTextAsync(Path.Combine(data, "postgresql.auto.conf"), "");
         await File.WriteAllTextAsync(Path.Combine(data, "postgresql.conf"), $"""
