@@ -62,6 +62,7 @@ nav:
       - standby-cluster.md
       - slots.md
       - security.md
+      - tls.md
       - secrets.md
       - monitoring.md
       - kubernetes.md

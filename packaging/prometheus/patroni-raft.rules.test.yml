@@ -232,6 +232,20 @@ tests:
               summary: A certificate of n1 in a expires soon or cannot be reloaded
               description: Renew the certificate named by `raft.certificate_trouble` in `GET /patroni` on that node. Nodes cannot reconnect with an expired `raft.tls` certificate.
 
+  - name: a certificate expires
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_certificate_expiry_timestamp_seconds{scope="a",name="n1",certificate="node"}', values: '300x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: PatroniRaftCertificateExpired, exp_alerts: []}
+      - eval_time: 9m
+        alertname: PatroniRaftCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a, name: n1, certificate: node}
+            exp_annotations:
+              summary: A certificate of n1 in a has expired
+              description: See docs/tls.md.
+
   - name: two of three voters are left
     interval: 15s
     input_series:

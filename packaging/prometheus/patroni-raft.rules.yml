@@ -133,6 +133,14 @@ groups:
           summary: A certificate of {{ $labels.name }} in {{ $labels.scope }} expires soon or cannot be reloaded
           description: Renew the certificate named by `raft.certificate_trouble` in `GET /patroni` on that node. Nodes cannot reconnect with an expired `raft.tls` certificate.
 
+      - alert: PatroniRaftCertificateExpired
+        expr: patroni_raft_certificate_expiry_timestamp_seconds < time()
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A certificate of {{ $labels.name }} in {{ $labels.scope }} has expired
+          description: See docs/tls.md.
+
       - alert: PatroniRaftLoopLate
         expr: patroni_raft_loop_age_seconds > 30
         for: 1m

@@ -86,6 +86,7 @@ public sealed class ApiHost : IAsyncDisposable
         app.Use(gate.Middleware);
         app.Use(guard.Middleware);
         if (shared is not null) app.Use(SharedListener.Misdirected);
+        if (certificates is null) app.Use(OptionalTls.Middleware(api));
         app.Use(new Origins(api, access).Middleware);
         app.Use(access.Signatures);
         foreach (ApiRoute route in RouteTable.All) route.Map(app, api);
@@ -191,6 +192,7 @@ public sealed class ApiHost : IAsyncDisposable
                     listen.Use(gate.Around);
                     if (shared is not null) listen.Use(shared.Around);
                     Protect(listen, certificates);
+                    if (certificates is null && options.ManagedTls is { } managed) OptionalTls.Use(listen, managed, options.Connections.Silence);
                     listen.Use(LenientRequests.Around);
                 });
             }

@@ -152,7 +152,13 @@ public sealed record PostgresSettings
     public bool ClonesOverData => CreateReplicaMethods is [{ KeepData: true, IsBaseBackup: false }, ..];
 
     /// <summary>Who pg_rewind connects as.</summary>
-    public Credentials RewindCredentials => Rewind ?? Superuser;
+    public Credentials RewindCredentials { get => field ?? Rewind ?? Superuser; init; }
+
+    /// <summary>The replication user for a server of another cluster, which has no certificate from this cluster's CA.</summary>
+    public Credentials RemoteReplication { get => field ?? Replication; init; }
+
+    /// <summary>Whether the agent provides the server's certificate.</summary>
+    public bool HasManagedCertificate { get; init; }
 
     /// <summary>The path of a PostgreSQL binary, for example <c>pg_rewind</c>.</summary>
     public string Binary(string name)

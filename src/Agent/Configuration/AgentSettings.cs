@@ -78,6 +78,7 @@ public static class AgentSettings
             BeforeStop = effective.BeforeStop,
             PostUpgrade = NodeConfigurationReader.Text(effective.Document, "post_upgrade"),
         };
+        settings = node.Tls?.Apply(settings, dynamic.IsStandbyCluster) ?? settings;
         return local.Upgrade.AwaitedHook is { } change ? WithoutArchive(settings, change.To) : settings;
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -61,11 +62,14 @@ public sealed record ClientConfiguration
         }
 
         var own = documents.Select(ApiUrl).OfType<Uri>().ToList();
+        CtlSettings ctl = Credentials(first, baseDirectory);
+        ManagedTls? tls = documents.Select(d => ManagedTls.Read(NodeConfigurationReader.FilePath(d.Section("raft"), "data_dir", baseDirectory)))
+            .FirstOrDefault(static found => found is not null);
         return (new ClientConfiguration
         {
             Scope = NodeConfigurationReader.Text(first, "scope"),
             Urls = [.. own.Concat(nodes.Count == 0 ? PartnerGuesses(first) : []).Distinct()],
-            Ctl = Credentials(first, baseDirectory),
+            Ctl = tls?.Apply(ctl, Scheme(first.Section("restapi")) == "https") ?? ctl,
             RaftPassword = NodeConfigurationReader.Text(first.Section("raft"), "password"),
             PasswordProblem = unusable.Count == 0 ? null : string.Join("; ", unusable),
         }, problems);

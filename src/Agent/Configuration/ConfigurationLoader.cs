@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -95,6 +96,7 @@ public static class ConfigurationLoader
         }
 
         LocalConfigurationRules.Check(local, isWitness, request.BaseDirectory, problems, notices);
+        TlsSettings.Check(local, problems);
         LocalNotices.Add(schema, local, notices);
         notices = [.. notices.Take(ConfigurationProblem.MaxReported).Select(static notice => ConfigurationProblem.Shorten(notice))];
         if (problems.Count > 0)
@@ -104,6 +106,7 @@ public static class ConfigurationLoader
         }
 
         var node = NodeConfigurationReader.Read(local, isWitness, source, request.BaseDirectory, [.. notices]);
+        node = node.With(ManagedTls.Read(node.Raft.DataDirectory));
         try
         {
             return new(node with { Postgresql = node.Postgresql?.After(UpgradeRecord.Read(node.Raft.DataDirectory, node.Postgresql.DataDirectory)) }, [],

@@ -18,6 +18,8 @@ public static class ConfigurationLockout
     public static string? WhyRefused(NodeConfiguration node, string configJson, ClusterState before)
     {
         if (node.Postgresql is null || DynamicConfiguration.Parse(configJson).Configuration is not { } after) return null;
+        if (node.RestApi.RequiresTls && TurnsOffTls(after) && !TurnsOffTls(before.Settings))
+            return "postgresql.parameters.ssl: the cluster requires TLS. Run 'patroni-raft tls enable --allow-plain' first";
         int version = before.Members.Values.Select(static member => member.Report.ServerVersion / 10_000).DefaultIfEmpty().Max();
         int dataNodes = before.Peers.Values.Count(static peer => peer.Kind == PeerKind.Data);
         foreach (string key in new[] { "pg_hba", "pg_hba_primary", "pg_hba_replica", "pg_hba_standby_leader" })
@@ -44,4 +46,7 @@ public static class ConfigurationLockout
             ? $"{uncopied}; the configuration is left as it is"
             : null;
     }
+
+    private static bool TurnsOffTls(DynamicConfiguration settings) =>
+        SettingReader.Boolean(settings.Postgresql.Document.Find("parameters.ssl")) == false;
 }

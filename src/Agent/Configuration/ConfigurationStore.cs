@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 
@@ -17,6 +18,9 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
 
     /// <summary>Raised with a configuration that came into force by a reload.</summary>
     public event Action<NodeConfiguration>? Reloaded;
+
+    /// <summary>Raised when the mode or the CAs of managed TLS have changed.</summary>
+    public event Action? TlsChanged;
 
     /// <summary>Reads everything again; identity, directories, the API's port and the Raft group keep their values until a restart, with a notice.</summary>
     /// <param name="check">Further problems of what was read; with any the configuration in force stays.</param>
@@ -63,7 +67,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
                     : old.Postgresql,
                 Notices = [.. notices],
             };
-            current = next;
+            current = next = next.With(old.Tls);
             Reloaded?.Invoke(next);
             return new(next, [], notices);
         }
@@ -73,6 +77,14 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
     internal void Apply(UpgradeRecord record)
     {
         lock (reloading) current = current with { Postgresql = current.Postgresql!.After(record) };
+    }
+
+    /// <summary>Puts a change of managed TLS into effect.</summary>
+    internal void Apply(ManagedTls tls)
+    {
+        if (current.Tls == tls) return;
+        lock (reloading) current = current.With(tls);
+        TlsChanged?.Invoke();
     }
 
     private static SettingValue? NeedingRestart(SettingMap document, string path, bool takesPasswords)

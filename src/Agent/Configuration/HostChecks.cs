@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
@@ -134,7 +135,7 @@ public static class HostChecks
         try
         {
             return Directory.EnumerateFileSystemEntries(node.Raft.DataDirectory)
-                .All(static entry => Path.GetFileName(entry) is "lost+found" or "lock");
+                .All(static entry => Path.GetFileName(entry) is "lost+found" or "lock" or TlsDirectory.Name);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -22,7 +22,7 @@ public static partial class IgnoredSettings
     ];
 
     /// <summary>Patroni has none of these sections, so a deployment tool may use the same name for its own data.</summary>
-    private static readonly string[] OwnSections = ["vip", "pooler", "on_event", "opentelemetry"];
+    private static readonly string[] OwnSections = ["tls", "vip", "pooler", "on_event", "opentelemetry"];
 
     /// <summary>Returns a node's file without the ignored settings.</summary>
     public static SettingMap OfNode(SettingSchema schema, SettingMap document, ICollection<ConfigurationProblem> warnings)

@@ -28,6 +28,7 @@ public static class LocalConfigurationSchema
             Log(),
             RestApi(),
             Ctl(),
+            Tls(),
             Raft(),
             Bootstrap(),
             WithBaseParameters(WithSecondPasswords(PostgresqlSchema.Section)) with { Required = true },
@@ -132,6 +133,13 @@ public static class LocalConfigurationSchema
         Of("certfile", SettingType.Text, "Client certificate (PEM).", "", Local),
         Of("keyfile", SettingType.Text, "Key of the client certificate (PEM).", "", Local),
         Of("keyfile_password", SettingType.Secret, "Password of the key.", "", Local),
+    ], Local);
+
+    private static SettingSchema Tls() => Section("tls", "The node's managed certificate, after 'init' or 'tls enable'. See docs/tls.md.",
+    [
+        Of("names", SettingType.TextList, "Further host names and IP addresses, such as those of a load balancer.", "", Local),
+        Ranged("certificate_lifetime", SettingType.Duration, "Validity of a certificate. The agent renews it after a third of this time.",
+            10_000, 825 * 86_400_000L, "90d", Local),
     ], Local);
 
     private static SettingSchema Raft() => Section("raft", "The built-in Raft group, which replaces Patroni's DCS.",

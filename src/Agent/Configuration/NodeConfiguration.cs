@@ -1,8 +1,10 @@
 using System.Collections.Immutable;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -65,6 +67,17 @@ public sealed record NodeConfiguration
 
     /// <summary>The addresses that follow the primary.</summary>
     public AddressList Vip { get; init; } = AddressList.None;
+
+    /// <summary>The managed TLS in effect, which the agent stores outside the configuration file. Null if there is none.</summary>
+    public ManagedTls? Tls { get; internal init; }
+
+    /// <summary>The same configuration with managed TLS. Null changes nothing.</summary>
+    public NodeConfiguration With(ManagedTls? tls) => tls is null ? this : this with
+    {
+        Tls = tls,
+        Ctl = tls.Apply(Ctl, RestApi.IsHttps),
+        RestApi = RestApi with { RequiresTls = tls.Mode == TlsMode.Required },
+    };
 
     /// <summary>File or variable it came from.</summary>
     public required string Source { get; init; }
@@ -242,8 +255,11 @@ public sealed record RestApiSettings
     /// <summary>Whether the API serves HTTPS. Only a restart changes the protocol, even if a reload changes <see cref="CertFile"/>.</summary>
     public required bool IsHttps { get; init; }
 
+    /// <summary>Whether managed TLS is required. Until then the node advertises HTTP, for clients that lack the CA.</summary>
+    public bool RequiresTls { get; init; }
+
     /// <summary>Base address for others, without a slash at the end.</summary>
-    public string Url => $"{(IsHttps ? "https" : "http")}://{ConnectAddress}";
+    public string Url => $"{(IsHttps || RequiresTls ? "https" : "http")}://{ConnectAddress}";
 }
 
 /// <summary>How APIs of other nodes are called; values of restapi already filled in where ctl has none.</summary>
@@ -257,6 +273,12 @@ public sealed record CtlSettings
 
     /// <summary>CAs of servers.</summary>
     public required string? CaCert { get; init; }
+
+    /// <summary>The managed TLS of the local node, whose CAs are trusted too.</summary>
+    public ManagedTls? Managed { get; init; }
+
+    /// <summary>The URL to request. Once all members have certificates, no request uses plain HTTP.</summary>
+    public Uri Secure(Uri url) => Managed?.Mode >= TlsMode.Verified ? new UriBuilder(url) { Scheme = Uri.UriSchemeHttps, Port = url.Port }.Uri : url;
 
     /// <summary>Client certificate.</summary>
     public required string? CertFile { get; init; }

@@ -41,6 +41,12 @@ public static class NodeRequestTls
                 options.CertificateChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
                 options.CertificateChainPolicy.CustomTrustStore.AddRange(roots);
             }
+
+            if (ctl.Managed is { } managed)
+            {
+                options.CertificateChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+                options.CertificateChainPolicy.CustomTrustStore.ImportFromPem(managed.Roots);
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
         {

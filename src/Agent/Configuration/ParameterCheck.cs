@@ -27,7 +27,8 @@ public static class ParameterCheck
     public static async Task<string?> WhyRefusedAsync(NodeConfiguration node, string configJson, ClusterState before, CancellationToken cancellation)
     {
         if (node.Postgresql is null || !IsNeeded(configJson, before) || DynamicConfiguration.Parse(configJson).Configuration is not { } after) return null;
-        var settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
+        // The managed certificate would hide the ssl parameters that replace it.
+        var settings = AgentSettings.ForPostgres(node with { Tls = null }, DynamicConfiguration.Default);
         var then = Of(before.Settings.Postgresql);
         List<string> sentences = [];
         foreach (var (part, now) in Of(after.Postgresql))
@@ -75,6 +76,8 @@ public static class ParameterCheck
         if (node.Postgresql is null || DynamicConfiguration.Parse(node.Bootstrap.DynamicJson).Configuration is not { } first) return [];
         // bootstrap.dcs was written for the version with which the cluster began.
         if (!node.Postgresql.Upgrade.Paths.IsEmpty) first = DynamicConfiguration.Default;
+        // The agent repairs a managed certificate after this check.
+        node = node with { Tls = null };
         var settings = AgentSettings.ForPostgres(node, first);
         var own = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         var ofCluster = Refused(Of(first.Postgresql).ToDictionary(static set => set.Key, set => OnNode(own, set.Key, set.Value)));

@@ -92,7 +92,7 @@ public sealed partial class ActionExecutor
         CloneSource? source = null;
         if (first.Remote is { Host.Length: > 0 } remote)
         {
-            (RemoteStatus? found, string? error) = await RemoteServers.FindAsync(remote, settings.Replication, FenceLimit, cancellation);
+            (RemoteStatus? found, string? error) = await RemoteServers.FindAsync(remote, settings.RemoteReplication, FenceLimit, cancellation);
             if (found is not null) source = new(RemotePrimary.Name, found.Address, null);
             else if (!settings.RestoresWithoutLeader) return new(error!);
         }

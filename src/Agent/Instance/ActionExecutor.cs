@@ -220,7 +220,7 @@ public sealed partial class ActionExecutor(
     {
         Upstream upstream = RemoteServers.UpstreamOf(remote);
         if (remote.Servers.Length < 2) return upstream;
-        (RemoteStatus? found, _) = await RemoteServers.FindAsync(remote, instance.Settings.Replication, RemoteLimit, cancellation);
+        (RemoteStatus? found, _) = await RemoteServers.FindAsync(remote, instance.Settings.RemoteReplication, RemoteLimit, cancellation);
         return found is { IsWritable: false } ? upstream with { Address = found.Address, Ports = null, MustBeWritable = false } : upstream;
     }
 
@@ -230,7 +230,7 @@ public sealed partial class ActionExecutor(
         if (source != RemotePrimary.Name)
             return AddressOf(context.State, source) is { } known ? (known, null) : (null, $"{source} has not reported its PostgreSQL address");
         if (context.State.Settings.Remote is not { Host.Length: > 0 } remote) return (null, "standby_cluster.host is not set");
-        (RemoteStatus? found, string? error) = await RemoteServers.FindAsync(remote, instance.Settings.Replication, FenceLimit, cancellation);
+        (RemoteStatus? found, string? error) = await RemoteServers.FindAsync(remote, instance.Settings.RemoteReplication, FenceLimit, cancellation);
         return (found?.Address, error);
     }
 

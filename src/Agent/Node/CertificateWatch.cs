@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
@@ -34,7 +35,14 @@ public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
     }
 
     /// <summary>Which certificates end soon, or cannot be used although they are new, for people; empty when all is well.</summary>
-    public string Trouble => trouble;
+    public string Trouble => Managed?.Trouble is { Length: > 0 } managed ? $"{managed}; {trouble}".TrimEnd(';', ' ') : trouble;
+
+    /// <summary>Renews the managed certificate.</summary>
+    public TlsManager? Managed { get; set; }
+
+    /// <summary>When each certificate in use expires.</summary>
+    public IEnumerable<(string Name, DateTimeOffset End)> Expiries =>
+        [.. Managed?.Expiries ?? [], .. from use in uses.ToArray() let end = use.End where end is not null select (use.Section, end.Value)];
 
     /// <summary>Watches more files; before the first look.</summary>
     /// <param name="section">Where they are named.</param>
@@ -84,6 +92,8 @@ public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
         private string seen = "", taken = "", refusal = "";
 
         public string Section => section;
+
+        public DateTimeOffset? End => term()?.End;
 
         /// <summary>
         /// Takes what is new and was so at the last look already: a certificate whose key is still to come, or half of a file, must not take the place of what

@@ -5,6 +5,7 @@ using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.Raft.Node;
@@ -95,6 +96,11 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         parts.Guard.End(EndLimit);
         return code ?? 1;
     }
+
+    /// <summary>Sends SIGHUP to PostgreSQL. Returns false before the postmaster has its PID file, because the signal could end it.</summary>
+    public bool ReloadPostgres() =>
+        PostmasterPidFile.Read(Postgres.DataDir) is { } file && file.Pid == parts.Instance.Controller.Current?.Pid
+        && parts.Instance.Controller.Reload() is not SignalResult.Refused;
 
     /// <summary>Asks the agent to stop PostgreSQL, to give leadership away, and to end.</summary>
     public void RequestShutdown()

@@ -65,7 +65,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
     {
         (long askedMs, ClusterState state) = (BootClock.NowMs, voter.Cluster.Current.State);
         RemoteAnswer answer = state.Config.Settings.Remote is { Host.Length: > 0 } wanted
-            ? await RemoteServers.FindAsync(wanted, instance.Settings.Replication, RemoteLimit, voter.Ending)
+            ? await RemoteServers.FindAsync(wanted, instance.Settings.RemoteReplication, RemoteLimit, voter.Ending)
             : new(null, "standby_cluster.host is not set");
         // A firewall or a proxy can refuse new connections to a server that still sends WAL.
         if (state.Leader == voter.Self && answer is { Closed.IsEmpty: false, Status: not { IsWritable: true } }

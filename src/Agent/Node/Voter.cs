@@ -36,6 +36,7 @@ internal sealed class Voter : IDisposable
         _ = Task.Run(Links.RunAsync);
         cluster.Changed += Mailbox.Wake;
         configuration.Reloaded += UsePasswords;
+        configuration.TlsChanged += Mailbox.Wake;
         raft.LeadershipChanged += OnLeadershipChanged;
     }
 
@@ -82,6 +83,7 @@ internal sealed class Voter : IDisposable
     {
         Cluster.Changed -= Mailbox.Wake;
         Configuration.Reloaded -= UsePasswords;
+        Configuration.TlsChanged -= Mailbox.Wake;
         Raft.LeadershipChanged -= OnLeadershipChanged;
         RaftProbe.Dispose();
         addresses.Dispose();

@@ -76,7 +76,8 @@ public sealed partial class GroupJoiner(ConfigurationStore configuration, RaftNo
     private async Task<Answer> AskAllAsync(CancellationToken cancellation)
     {
         NodeConfiguration node = configuration.Current;
-        var left = new Queue<string>(node.Raft.Join.Where(url => url != new Uri(node.RestApi.Url)).Select(url => url.ToString().TrimEnd('/')));
+        var left = new Queue<string>(node.Raft.Join.Where(url => url.Authority != new Uri(node.RestApi.Url).Authority)
+            .Select(url => url.ToString().TrimEnd('/')));
         // The first node of `init` names itself, so that it never starts a second cluster after it has lost its Raft directory.
         if (left.Count == 0)
             return new(AnswerKind.Later, "the Raft directory is empty, and raft.join names no other node; run 'patroni-raft join --replace TOKEN' on this machine");

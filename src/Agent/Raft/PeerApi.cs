@@ -27,7 +27,7 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
         // With the cluster's secret the request is signed; a password is not shown to whoever reads along.
         for (BasicCredentials? user = nodeKey is null ? ctl.Authentication : null; ; user = user.Second)
         {
-            using var request = new HttpRequestMessage(HttpMethod.Post, url) { Content = new ByteArrayContent(json) };
+            using var request = new HttpRequestMessage(HttpMethod.Post, ctl.Secure(new(url))) { Content = new ByteArrayContent(json) };
             request.Content.Headers.ContentType = new("application/json");
             if (user is not null)
                 request.Headers.Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user.Username}:{user.Password}")));

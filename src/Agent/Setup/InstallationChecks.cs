@@ -1,4 +1,5 @@
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Setup;
 using static Patroni.Raft.Agent.Setup.Finding;
 
@@ -37,7 +38,7 @@ public static class InstallationChecks
         // A relative path is inside the data directory, which is cloned.
         IEnumerable<string> files = new[] { "ssl_cert_file", "ssl_key_file", "ssl_ca_file" }.Select(name => server.Settings[name]).Where(Path.IsPathRooted);
         yield return Of("certificates", "the TLS files of PostgreSQL exist", Failed,
-            List("PostgreSQL has ssl = on, and needs these files: ", files.Where(static path => !File.Exists(path))));
+            List("PostgreSQL has ssl = on, and needs these files: ", files.Where(static path => !ServerCertificate.IsManaged(path) && !File.Exists(path))));
     }
 
     private static string? List(string lead, IEnumerable<string> items) => string.Join(", ", items) is { Length: > 0 } text ? lead + text : null;

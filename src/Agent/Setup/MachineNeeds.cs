@@ -14,6 +14,9 @@ public sealed record MachineNeeds(IReadOnlyDictionary<string, string> Programs, 
 {
     private const string OnEvent = "on_event.command";
 
+    /// <summary>The first virtual IP. A joining machine finds its own interface by this address.</summary>
+    public string? VipAddress { get; init; }
+
     /// <summary>The needs of a node. Without the settings in effect, only its file counts.</summary>
     public static MachineNeeds Of(NodeConfiguration node, PostgresSettings? settings = null)
     {
@@ -29,7 +32,10 @@ public sealed record MachineNeeds(IReadOnlyDictionary<string, string> Programs, 
         foreach ((string name, string script) in parameters.Where(static one => one.Key.EndsWith("_command", StringComparison.Ordinal)))
             foreach (string program in Executable.ProgramsOfScript(script)) Add(name, program);
         return new(programs, node.Vip.Addresses.IsEmpty ? null : node.Vip.Interface, node.Watchdog.Mode == WatchdogMode.Required ? node.Watchdog.Device : null,
-            hosts.Any(static host => host is "*" or "::") ? "*" : hosts.FirstOrDefault(static host => host == "0.0.0.0"));
+            hosts.Any(static host => host is "*" or "::") ? "*" : hosts.FirstOrDefault(static host => host == "0.0.0.0"))
+        {
+            VipAddress = node.Vip.Addresses.FirstOrDefault()?.ToString(),
+        };
     }
 
     /// <summary>The part that a witness inherits.</summary>

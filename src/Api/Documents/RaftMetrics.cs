@@ -40,7 +40,7 @@ internal sealed class RaftMetrics
     private readonly Gauge diskTrouble;
     private readonly Gauge primaryStalled;
     private readonly Gauge archivingFails, archiveBacklog, archiveGap, noCandidate;
-    private readonly Gauge certificateTrouble;
+    private readonly Gauge certificateTrouble, certificateExpiry;
     private readonly Gauge vip;
     private readonly Gauge syncStandbys;
     private readonly Gauge syncQuorum;
@@ -95,7 +95,9 @@ internal sealed class RaftMetrics
         noCandidate = make.CreateGauge("patroni_raft_no_failover_candidate", "1 if no member could replace the leader automatically.");
         archiveGap = make.CreateGauge("patroni_raft_archive_gap_files", "WAL files that the cluster could not archive, and that no newer base backup makes unnecessary.");
         certificateTrouble = make.CreateGauge("patroni_raft_certificate_trouble",
-            "Value is 1 while a Raft or REST API certificate of this node expires soon or cannot be reloaded, 0 otherwise.");
+            "Value is 1 while a certificate of this node expires soon, or cannot be renewed or reloaded, 0 otherwise.");
+        certificateExpiry = make.CreateGauge("patroni_raft_certificate_expiry_timestamp_seconds",
+            "Unix time at which a certificate expires: node and ca of managed TLS, restapi or raft.tls.", labelNames: ["certificate"]);
         vip = make.CreateGauge("patroni_raft_vip", "Value is 1 if the virtual IP address is assigned to this node, 0 otherwise.", labelNames: ["address"]);
         syncStandbys = make.CreateGauge("patroni_raft_sync_standbys",
             "On the primary: number of standbys guaranteed to have each acknowledged commit, 0 without synchronous mode.");
@@ -137,6 +139,9 @@ internal sealed class RaftMetrics
     }
 
     /// <summary>An address that is no longer configured would ring for ever.</summary>
+    /// <summary>The certificates of the node.</summary>
+    public CertificateWatch? Certificates { get; init; }
+
     private void SetVip(VipView? known)
     {
         foreach (string[] labels in vip.GetAllLabelValues().ToArray()) vip.RemoveLabelled(labels);
@@ -188,6 +193,7 @@ internal sealed class RaftMetrics
             noCandidate.Set(Takeover.Problem(snapshot.State) is null ? 0 : 1);
             archiveGap.Set(ArchiveState.Of(snapshot.State)?.Gaps().Count ?? 0);
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
+            foreach ((string name, DateTimeOffset end) in Certificates?.Expiries ?? []) certificateExpiry.WithLabels(name).Set(end.ToUnixTimeSeconds());
             SetProblems(ProblemsDocument.Of(snapshot));
             SetVip(snapshot.Vip);
             SetOperation(snapshot.State);

@@ -19,7 +19,7 @@ internal static class ConsoleEndpoints
     public static Task Open(HttpContext context, ApiContext api)
     {
         IHeaderDictionary headers = context.Response.Headers;
-        headers.ContentSecurityPolicy = Page.PolicyFor(api.View.State);
+        headers.ContentSecurityPolicy = Page.PolicyFor(api.View.State, context.Request.IsHttps);
         headers.XContentTypeOptions = "nosniff";
         headers["Referrer-Policy"] = "no-referrer";
         headers["Cross-Origin-Opener-Policy"] = "same-origin";

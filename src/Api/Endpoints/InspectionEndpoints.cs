@@ -60,7 +60,7 @@ internal static class InspectionEndpoints
 
     private static async Task<(ServerInventory?, Finding[])> CheckAsync(ILocalNode node, bool isReserve, CancellationToken cancellation)
     {
-        List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration), .. TlsChecklist.OfApi(node.Configuration)];
+        List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration), await TlsChecklist.OfApiAsync(node.Configuration, cancellation)];
         if (node.Postgres is not { } settings) return (null, [.. findings]);
         findings.AddRange(NodeChecklist.OfUnits(await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation)));
         if (isReserve) return (null, [.. findings, new("postgres", Finding.Warning, "not checked, because the reserve of a major upgrade stays stopped")]);
@@ -70,6 +70,6 @@ internal static class InspectionEndpoints
         findings.AddRange(await Installation.ReadAsync(programs, cancellation) is { } installed
             ? InstallationChecks.Run(installed, server)
             : [new("postgres-version", Finding.Warning, $"not checked, because postgres cannot be run in {programs}")]);
-        return (server, [.. findings, .. NodeChecklist.OfServer(server), .. TlsChecklist.OfServer(server)]);
+        return (server, [.. findings, .. NodeChecklist.OfServer(server), await TlsChecklist.OfServerAsync(node.Configuration, settings, cancellation)]);
     }
 }

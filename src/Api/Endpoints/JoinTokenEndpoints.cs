@@ -78,7 +78,7 @@ internal static class JoinTokenEndpoints
         return outcome.IsAccepted ? null : outcome.Reason;
     }
 
-    private static RaftSecurity SecurityOf(ApiContext api) => api.Node is ILocalNode { Configuration: { Raft.Password: { } password } node }
+    internal static RaftSecurity SecurityOf(ApiContext api) => api.Node is ILocalNode { Configuration: { Raft.Password: { } password } node }
         ? RaftSecurity.Password(password, node.Scope, node.Raft.SecondPassword)
         : RaftSecurity.None;
 }

@@ -73,6 +73,10 @@ internal sealed class AccessControl
         else await next(context);
     };
 
+    /// <summary>Lets only signed requests through. A client certificate is not enough.</summary>
+    public RequestDelegate ForSigned(RequestDelegate next) => context =>
+        IsFromNode(context) ? next(context) : Unauthorized(context, "this request must be signed with raft.password", NodeRealm);
+
     /// <summary>Lets only nodes of this cluster through.</summary>
     public RequestDelegate ForNodes(RequestDelegate next) => context => RefuseNode(context) is { } refusal
         ? Unauthorized(context, refusal, NodeRealm)

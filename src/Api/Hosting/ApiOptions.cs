@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.Security;
+using Patroni.Raft.Agent.Tls;
 
 namespace Patroni.Raft.Api.Hosting;
 
@@ -16,6 +17,12 @@ public sealed record ApiOptions
     public ApiCredentials? SecondAuthentication { get; init; }
     /// <summary>HTTPS; null for plain HTTP.</summary>
     public ApiTls? Tls { get; init; }
+
+    /// <summary>Without <see cref="Tls"/>, provides the certificate for HTTPS beside plain HTTP.</summary>
+    public TlsManager? ManagedTls { get; init; }
+
+    /// <summary><c>restapi.https_extra_headers</c> on a port that also serves plain HTTP.</summary>
+    public ImmutableArray<KeyValuePair<string, string>> ManagedHttpsHeaders { get; init; } = [];
     /// <summary><c>restapi.allowlist</c>: addresses, names and networks that may send unsafe requests; empty allows all unless members are listed.</summary>
     public ImmutableArray<string> Allowlist { get; init; } = [];
     /// <summary><c>restapi.allowlist_include_members</c>: the members' API addresses may too, and with an empty list only they.</summary>

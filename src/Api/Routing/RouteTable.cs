@@ -280,6 +280,10 @@ internal static class RouteTable
             .About("Run the checks of patroni-raft doctor on this node. Changes nothing.")
             .Takes<InspectionRequest>()
             .Returns<InspectionResponse>("The members, the failed probes and the results of the checks.").Returns(Invalid),
+        Route("POST", "/raft/tls", RouteAccess.Node, TlsEndpoints.Post)
+            .About("An encrypted request about managed TLS. Used by agents and by patroni-raft tls.")
+            .Takes<EnrollmentRequest>()
+            .Returns<EnrollmentResponse>("The encrypted response.").Returns(400, "The request is invalid."),
         Route("POST", "/raft/tokens", RaftGroup, JoinTokenEndpoints.Issue)
             .About("Record a join token. Used by patroni-raft token.")
             .Takes<TokenRequest>()

@@ -34,7 +34,9 @@ internal sealed class ConsolePage
     /// The content security policy: besides this node only the others of the cluster may be asked; the page turns to them when this one dies.
     /// </summary>
     /// <param name="state">Who they are.</param>
-    public string PolicyFor(ClusterState state) => string.Join(' ', [policy, .. Origins.OfCluster(state).Where(static origin => !origin.Contains('['))]);
+    /// <param name="isHttps">Whether the page is served over HTTPS.</param>
+    public string PolicyFor(ClusterState state, bool isHttps = false) =>
+        string.Join(' ', [policy, .. Origins.OfCluster(state, isHttps).Where(static origin => !origin.Contains('['))]);
 
     private static string Resource(string name)
     {

@@ -21,12 +21,15 @@ internal sealed class Origins(ApiContext api, AccessControl access)
         context.Request.Headers.Origin.Count == 0 ? next(context) : Judge(context, next);
 
     /// <summary>Origins of the nodes' APIs as browsers write them.</summary>
-    public static IEnumerable<string> OfCluster(ClusterState state)
+    public static IEnumerable<string> OfCluster(ClusterState state, bool isHttps = false)
     {
         foreach (Peer peer in state.Peers.Values)
         {
             if (Uri.TryCreate(peer.ApiUrl, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https")
                 yield return url.GetLeftPart(UriPartial.Authority);
+
+            // With managed TLS, a node that advertises HTTP also serves HTTPS.
+            if (isHttps && url?.Scheme == "http") yield return $"https://{url.Authority}";
         }
     }
 
@@ -42,7 +45,7 @@ internal sealed class Origins(ApiContext api, AccessControl access)
                 : Reply.Text(context, StatusCodes.Status403Forbidden,
                     $"changes through the host name {request.Host.Host} need restapi.authentication. Set it, or open the console by IP address");
         }
-        if (OfCluster(api.View.State).Contains(origin, StringComparer.OrdinalIgnoreCase))
+        if (OfCluster(api.View.State, request.IsHttps).Contains(origin, StringComparer.OrdinalIgnoreCase))
         {
             IHeaderDictionary headers = context.Response.Headers;
             headers.AccessControlAllowOrigin = origin;

@@ -77,6 +77,7 @@ public sealed class ApiClient : IDisposable
     private readonly AuthenticationHeaderValue? credentials;
     private readonly List<Uri> nodes;
     private readonly string origin;
+    private readonly CtlSettings ctl;
 
     /// <summary>Signs requests below <c>/raft/</c> with the cluster's secret; without it the credentials are sent.</summary>
     public Lazy<NodeKey?>? NodeKey { get; init; }
@@ -101,6 +102,7 @@ public sealed class ApiClient : IDisposable
     {
         this.nodes = [.. nodes];
         this.origin = origin;
+        this.ctl = ctl;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
         http = new HttpClient(new NodeSigning(request => KeyFor(request.RequestUri!.AbsolutePath), new SocketsHttpHandler
         {
@@ -273,7 +275,7 @@ public sealed class ApiClient : IDisposable
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(ReadTimeout);
-        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(node, path));
+        using var request = new HttpRequestMessage(HttpMethod.Get, ctl.Secure(new(node, path)));
         request.Headers.Accept.ParseAdd("text/event-stream");
         request.Headers.Authorization = credentials;
         try
@@ -350,7 +352,7 @@ public sealed class ApiClient : IDisposable
         var isSigned = KeyFor(path) is not null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
-        using var request = new HttpRequestMessage(method, new Uri(node, path));
+        using var request = new HttpRequestMessage(method, ctl.Secure(new(node, path)));
         request.Content = body is null ? null : new StringContent(SettingJson.Write(body), Encoding.UTF8, "application/json");
         request.Headers.Authorization = isSigned ? null : credentials;
         if (method != HttpMethod.Get && method != HttpMethod.Head)

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -50,9 +51,9 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
         {
             var ctl = file.Ctl;
             var isTls = options.Insecure || ctl.Insecure || ctl.CaCert is not null || ctl.CertFile is not null;
-            return file with
-            {
-                Urls = Addresses(given, isTls),
+            // A given address can be a proxy or a name that the certificates lack, so it keeps its scheme unless TLS is required.
+            if (ctl.Managed is { Mode: TlsMode.Verified } managed) ctl = ctl with { Managed = managed with { Mode = TlsMode.Offered } };
+            return file with { Ctl = ctl, Urls = Addresses(given, isTls),
                 Origin = ""
             };
         }

@@ -9,6 +9,7 @@ internal static class HelpExamples
     public static IReadOnlyList<string> All { get; } =
     [
         "init main",
+        "init main --production --vip 10.0.0.10/24",
         "init main --adopt --address 10.0.0.1",
         "join TOKEN",
         "join --witness TOKEN",
@@ -31,6 +32,11 @@ internal static class HelpExamples
         "events --since 2h",
         "events --follow --format json",
         "secrets",
+        "tls show",
+        "tls enable",
+        "tls enable --require",
+        "tls rotate-ca",
+        "tls rotate-ca --finish",
         "slots",
         "slots --drop old_subscriber",
         "archive",

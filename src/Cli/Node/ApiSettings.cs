@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Hosting;
 
 namespace Patroni.Raft.Cli.Node;
@@ -8,7 +9,8 @@ internal static class ApiSettings
 {
     /// <param name="node">The configuration.</param>
     /// <param name="descriptors">Descriptors that this process may have.</param>
-    public static ApiOptions Of(NodeConfiguration node, long descriptors)
+    /// <param name="tls">Provides the managed certificate.</param>
+    public static ApiOptions Of(NodeConfiguration node, long descriptors, TlsManager? tls = null)
     {
         RestApiSettings rest = node.RestApi;
         return new()
@@ -26,6 +28,8 @@ internal static class ApiSettings
                 })
                 { Ciphers = rest.Ciphers }
                 : null,
+            ManagedTls = tls,
+            ManagedHttpsHeaders = rest.HttpsExtraHeaders,
             Allowlist = rest.Allowlist,
             AllowlistIncludeMembers = rest.AllowlistIncludeMembers,
             ExtraHeaders = rest.CertFile is null ? rest.HttpExtraHeaders : [.. rest.HttpExtraHeaders, .. rest.HttpsExtraHeaders],

@@ -5,6 +5,7 @@ using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Telemetry;
@@ -62,7 +63,9 @@ public static class NodeHost
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
         var cluster = new ReplicatedCluster();
-        await using var waiting = new WaitingApi(node, ApiSettings.Of(node, Descriptors), loggers);
+        using TlsManager tls = new(configuration, () => cluster.Current.State, loggers.CreateLogger<TlsManager>());
+        if (await tls.StartAsync() is { } unusable) throw new CliException(unusable);
+        await using var waiting = new WaitingApi(node, ApiSettings.Of(node, Descriptors, tls), loggers);
         options = options with
         {
             NonVoters = cluster,
@@ -79,11 +82,12 @@ public static class NodeHost
             bool isStuck = false;
             try
             {
+                await tls.JoinedAsync();
                 await waiting.HandOverAsync();
                 await using var hook = new EventHook(configuration, cluster, loggers.CreateLogger<EventHook>());
                 int? code = node.IsWitness
-                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program)
-                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program);
+                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls)
+                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls);
                 isStuck = code is null;
                 if (code != Restarts) manager.Stopping();
                 if (raft.Begun.IsFaulted) await raft.Begun;
@@ -155,11 +159,11 @@ public static class NodeHost
     /// <returns>The exit code; null for an agent that was given up, and still runs.</returns>
     private static async Task<int?> RunDataAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager, OwnProgram program)
+        ServiceManager manager, OwnProgram program, TlsManager tls)
     {
         // Making the agent reads the data directory already.
         Task<NodeAgent> made = Task.Run(() => new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog));
-        Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager, program));
+        Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager, program, tls));
         await ((Task)running.WaitAsync(signals.Stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         for (long askedMs = BootClock.NowMs; !running.IsCompleted; await Task.WhenAny(running, Task.Delay(StuckLook)))
         {
@@ -173,11 +177,12 @@ public static class NodeHost
 
     private static async Task<int> ServeAsync(
         NodeAgent made, ConfigurationStore configuration, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, ServiceManager manager,
-        OwnProgram program)
+        OwnProgram program, TlsManager tls)
     {
         await using NodeAgent agent = made;
         agent.AgentRestart.CheckProgram = program.CheckAsync;
-        await using ApiHost api = await ApiHost.StartAsync(agent, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
+        (agent.Certificates.Managed, tls.ReloadPostgres) = (tls, agent.ReloadPostgres);
+        await using ApiHost api = await ApiHost.StartAsync(agent, () => ApiSettings.Of(configuration.Current, Descriptors, tls), loggers, signals.Stop,
             raft.SharedPort);
         Watch(agent.Certificates, configuration, api);
         Connect(agent, api, signals, loggers, manager);
@@ -189,11 +194,12 @@ public static class NodeHost
 
     private static async Task<int> RunWitnessAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager, OwnProgram program)
+        ServiceManager manager, OwnProgram program, TlsManager tls)
     {
         await using var witness = new WitnessAgent(configuration, cluster, raft, loggers, backlog);
         witness.AgentRestart.CheckProgram = program.CheckAsync;
-        await using ApiHost api = await ApiHost.StartAsync(witness, () => ApiSettings.Of(configuration.Current, Descriptors), loggers, signals.Stop,
+        witness.Certificates.Managed = tls;
+        await using ApiHost api = await ApiHost.StartAsync(witness, () => ApiSettings.Of(configuration.Current, Descriptors, tls), loggers, signals.Stop,
             raft.SharedPort);
         Watch(witness.Certificates, configuration, api);
         Connect(witness, api, signals, loggers, manager);

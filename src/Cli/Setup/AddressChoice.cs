@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 
 namespace Patroni.Raft.Cli.Setup;
 
@@ -64,6 +65,11 @@ internal static class AddressChoice
         if (IPAddress.IsLoopback(first) && !IPAddress.TryParse(host, out _) && host != "localhost")
             throw new CliException($"--address: {host} is the loopback address {first} here, so other machines could not connect. Give an IP address, or correct /etc/hosts.", 2);
     }
+
+    /// <summary>The interface in the subnet of a virtual IP, or null. Among several, the preferred one wins.</summary>
+    public static string? InterfaceFor(VirtualAddress vip, string? preferred = null) => NetworkInterface.GetAllNetworkInterfaces()
+        .Where(network => network.GetIPProperties().UnicastAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(vip.Address)))
+        .Select(static network => network.Name).OrderBy(name => name != preferred).FirstOrDefault();
 
     public static bool IsLocal(IPAddress address)
     {

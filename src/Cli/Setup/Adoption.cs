@@ -109,6 +109,8 @@ internal sealed partial class Adoption
     public bool NeedsRestart(NodePlan plan) => Listen(plan) != Listening || instance.Always["wal_level"] == "minimal"
         || (instance.Always["wal_log_hints"] != "on" && instance.Always["data_checksums"] != "on");
 
+    public bool ListensEverywhere => Listening == "*";
+
     public Task CreateRolesAsync(NodeConfiguration node, CancellationToken cancellation) =>
         new AdoptedRoles(target).CreateAsync(
             AgentSettings.ForPostgres(node, DynamicConfiguration.Default), instance.Always["hba_file"], FirstRules(node.Postgresql!.Superuser.Username), cancellation);

@@ -22,7 +22,7 @@ internal sealed class AdoptionReport(InstanceInventory before, PostgresSettings 
             (InstanceInventory? after, string? problem) = await InventoryReader.ReadAsync(settings, DatabasesLimit, cancellation);
             // The agent's postgresql.conf always sets this parameter.
             if (after?.Settings["primary_slot_name"].IsSet == true)
-                return InventoryComparison.Differences(before, after.Without(IsOfAgent)).Except(Planned());
+                return InventoryComparison.Differences(before, after.Without(IsOfAgent).Without(IsOfManagedTls)).Except(Planned());
             if (Stopwatch.GetElapsedTime(started) > ReloadLimit)
                 return [$"the server was not compared: {problem ?? "it has not loaded the agent's configuration"}. Run 'patroni-raft doctor'"];
         }
@@ -35,6 +35,10 @@ internal sealed class AdoptionReport(InstanceInventory before, PostgresSettings 
             if (planned.TryGetValue(name, out ServerSetting? old)) planned[name] = old with { Value = value, IsSet = true };
         return InventoryComparison.Differences(before, before with { Settings = planned });
     }
+
+    private bool IsOfManagedTls(InventoryItem item) => !before.Items.Contains(item) && (item.Kind == InventoryItem.File
+        ? settings.HasManagedCertificate
+        : item.Kind == InventoryItem.Rule && item.Name.Split(' ') is ["hostnossl", .., "reject"]);
 
     private bool IsOfAgent(InventoryItem item) => item.Kind == InventoryItem.Rule && !before.Items.Contains(item)
         && new[] { settings.Superuser, settings.Replication, settings.RewindCredentials }.Any(role => item.Name.Split(' ')[2] == role.Username);

@@ -43,13 +43,22 @@ internal sealed class AgentService(string file, AgentUser user, Terminal termina
             throw new CliException("The systemd unit patroni-raft@.service is not installed. Install it as in docs/install.md, or use --no-start.");
     }
 
-    /// <summary>Whether the agent will have the capabilities for a virtual IP.</summary>
-    public async Task<bool> MayAssignAddressesAsync(CancellationToken cancellation)
+    /// <summary>Whether the agent will have the capabilities for a virtual IP. A unit gets them from <see cref="GrantCapabilitiesAsync"/>.</summary>
+    public bool MayAssignAddresses => Unit is not null || user.Run(static () => HostNetwork.HasRights);
+
+    /// <summary>Adds a drop-in with the capabilities for a virtual IP to the unit, if the node needs them and lacks them.</summary>
+    public async Task GrantCapabilitiesAsync(NodeConfiguration node, CancellationToken cancellation)
     {
-        if (Unit is not { } unit) return user.Run(static () => HostNetwork.HasRights);
+        if (Unit is not { } unit || node.Vip.Addresses.IsEmpty) return;
         string[] arguments = ["show", "--property=AmbientCapabilities,CapabilityBoundingSet", "--value", unit];
+
         // Each of the two properties must list both capabilities.
-        return (await SystemctlAsync(arguments, CommandLimit, cancellation)).Split().Count(static name => name is "cap_net_admin" or "cap_net_raw") == 4;
+        if ((await SystemctlAsync(arguments, CommandLimit, cancellation)).Split().Count(static name => name is "cap_net_admin" or "cap_net_raw") == 4) return;
+        string dropIn = Path.Combine(Directory.CreateDirectory($"/etc/systemd/system/{unit}.service.d").FullName, "vip-capabilities.conf");
+        DurableFile.Write(dropIn, "[Service]\nCapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW\nAmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW\n",
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
+        await SystemctlAsync(["daemon-reload"], CommandLimit, cancellation);
+        terminal.Output.WriteLine($"Wrote {dropIn}, which lets the agent assign the virtual IP.");
     }
 
     /// <summary>Starts the agent unless it is running.</summary>

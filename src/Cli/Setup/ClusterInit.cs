@@ -1,16 +1,25 @@
 using System.Net;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Cli.Setup;
 
 /// <summary>The arguments that only <c>init</c> has.</summary>
-internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, string? Locale);
+internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, string? Locale)
+{
+    public bool IsProduction { get; init; }
+
+    public VirtualAddress? Vip { get; init; }
+}
 
 /// <summary><c>init</c>: prepares the first node, starts its agent, and prints the join command.</summary>
 internal sealed class ClusterInit(Machine machine, InitRequest request)
@@ -34,7 +43,13 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
             throw new CliException($"{file} exists, but the Raft directory {node.Raft.DataDirectory} is empty. If this node has lost its disk, "
                 + "run 'patroni-raft join --replace TOKEN'. To create another cluster, move the file away first.");
         }
+        if (request.IsProduction && node.Document.Find("bootstrap.dcs.synchronous_fast_failover") is null)
+            throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/synchronous.md.");
+        if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))
+            throw new CliException($"{file} exists without the virtual IP {vip}, and is not changed. Add the address as in docs/connecting.md.");
+
         terminal.Output.WriteLine(isNew ? $"Wrote {file}, which contains the passwords." : $"{node.Name} is already set up in {file}.");
+        await Service.GrantCapabilitiesAsync(node, cancellation);
         switch (choices.Start)
         {
             case StartMode.None:
@@ -88,16 +103,21 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
+        if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
+        if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
         string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
         if (saved is null && !HostChecks.IsFirstStart(node))
             throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Restore that node's configuration file, move the directory away, or use --raft-dir.");
 
+        TlsState? tls = await NewTlsAsync(node, adopts, cancellation);
+        node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls));
         if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
         draft.Save(SettingJson.Write(secrets));
         await machine.PrepareAsync(node, inTheWay, cancellation);
         await machine.CreateRaftLogAsync(node, formsGroup: true);
+        await machine.InstallTlsAsync(node, tls, null);
         if (adoption is not null) await machine.User.DoAsync(() => adoption.CreateRolesAsync(node, cancellation));
         if (adoption is not null) await adoption.Units(machine.User).RetireAsync(terminal, cancellation);
         if (adoption is not null && await machine.FindExistingAsync(plan.Postgres!.Port, cancellation) is { } adopted)
@@ -106,7 +126,40 @@ internal sealed class ClusterInit(Machine machine, InitRequest request)
         terminal.Output.WriteLine(adoption is null
             ? $"Creating {plan.Name} at {address}, with PostgreSQL {postgres!.Major} in {plan.Postgres!.DataDirectory}."
             : $"Adopting the PostgreSQL in {plan.Postgres!.DataDirectory} as {plan.Name} at {address}.");
-        return adoption?.NeedsRestart(plan) == true;
+        foreach (string line in Choices(node, adopts)) terminal.Output.WriteLine($"  {line}");
+        return adoption is not null && (adoption.NeedsRestart(plan) || (request.Vip is not null && !adoption.ListensEverywhere));
+    }
+
+    /// <summary>An adopted server has clients, so its TLS changes only at the operator's request.</summary>
+    private async Task<TlsState?> NewTlsAsync(NodeConfiguration node, bool adopts, CancellationToken cancellation)
+    {
+        if (adopts && !request.IsProduction) return null;
+        DynamicConfiguration dynamic = DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson);
+        if (adopts && await TlsReadiness.WhyRefusedAsync(AgentSettings.ForPostgres(node, dynamic), TlsMode.Required, cancellation) is { } refusal)
+            throw new CliException($"--production: {refusal}. Or adopt the server without --production.");
+        return new(1, request.IsProduction ? TlsMode.Required : TlsMode.Verified, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
+    }
+
+    private string InterfaceFor(VirtualAddress vip)
+    {
+        string device = AddressChoice.InterfaceFor(vip)
+            ?? throw new CliException($"--vip: no interface of this machine is in the subnet of {vip}. Choose an unused address in the subnet of the nodes.", 2);
+        foreach (Finding finding in new MachineChecks(machine, Service).Run(new(new Dictionary<string, string>(), device)))
+        {
+            if (finding.Status == Finding.Failed) throw new CliException($"--vip: {finding.Message}.");
+            terminal.Error.WriteLine($"Warning: {finding.Message}.");
+        }
+
+        return device;
+    }
+
+    private IEnumerable<string> Choices(NodeConfiguration node, bool adopts)
+    {
+        yield return node.Tls is null ? "TLS: unchanged. 'patroni-raft tls enable' turns on managed certificates."
+            : $"TLS: {(request.IsProduction ? "required" : "on, and optional for clients")}. 'patroni-raft tls show' prints the CA.";
+        if (request.IsProduction) yield return "Replication: quorum commit with fast failover, preferring standbys in other sites.";
+        if (request.IsProduction && !adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
+        if (request.Vip is { } vip) yield return $"Virtual IP: {vip} on {node.Vip.Interface}. PostgreSQL listens on all addresses.";
     }
 
     private SettingMap NewCluster(NodePlan plan)

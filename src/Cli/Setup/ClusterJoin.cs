@@ -1,8 +1,10 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
@@ -41,8 +43,10 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         {
             RequireSameNode(file, node, token);
             isReplaced = request.Replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
+            if (isReplaced) node = machine.Load(file, token?.Scope);
             if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.{(request.Replaces ? " It is a working member, so nothing was replaced." : "")}");
         }
+        await service.GrantCapabilitiesAsync(node, cancellation);
         if (machine.Choices.Start != StartMode.Service)
         {
             if (isReplaced && !replacement.JoinsByItself)
@@ -84,19 +88,26 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         RequireOwnDirectories(plan, cluster);
         ExistingServer? inTheWay = plan.Postgres is { Port: var port } ? machine.AllowStop(await machine.FindExistingAsync(port, cancellation), port, "") : null;
         MachineNeeds? inherited = request.IsWitness ? cluster.Needs?.ForWitness() : cluster.Needs;
-        await new JoinChecks(inspector, plan.Addresses, members, inherited is null ? [] : await checks.RunAsync(inherited, cancellation))
+        if (VirtualAddress.Parse(inherited?.VipAddress ?? "") is { } vip)
+            inherited = inherited! with { VipInterface = AddressChoice.InterfaceFor(vip, inherited.VipInterface) ?? inherited.VipInterface };
+        await new JoinChecks(inspector, plan.Addresses, members, inherited is null ? [] : checks.Run(inherited))
             .RequireAsync(postgres is null ? null : (postgres, source!.Value.Needs), inTheWay is not null, request.Ignored, terminal, cancellation);
 
         draft.Save(claim);
         SettingMap shared = await inspector.RedeemAsync(MemberChecks.Api(model), plan.Name, request.IsWitness, cancellation);
+        if (inherited?.VipInterface is { } device && shared["vip"] is SettingMap section)
+            shared = shared.With("vip", section.With("interface", new SettingScalar(device, SettingScalarKind.Text)));
         IEnumerable<string> sponsors = members.Select(static member => MemberChecks.Api(member).GetLeftPart(UriPartial.Authority));
         // Only a wildcard covers an address that arrives after PostgreSQL has started. Another tool, such as keepalived, may move that address.
         string text = NodeFile.Render(plan, sponsors, shared, shared["vip"] is SettingMap ? "*" : inherited?.Wildcard);
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
-        if (inherited is null && await checks.RunAsync(MachineNeeds.Of(node), cancellation) is [_, ..] late)
+        if (inherited is null && checks.Run(MachineNeeds.Of(node)) is [_, ..] late)
             JoinChecks.Require(late, request.Ignored, terminal, "A repetition needs no further use of the token.");
+        TlsReply? tls = await Machine.FetchTlsAsync(node, members.Select(MemberChecks.Api), cancellation);
+        node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls?.State));
         if (request.Replaces) await new NodeReplacement(machine, node, [.. members.Select(MemberChecks.Api)]).ClearAsync(replaced, cancellation);
         await machine.PrepareAsync(node, inTheWay, cancellation);
+        await machine.InstallTlsAsync(node, tls?.State, tls?.Certificate);
         draft.Commit(text);
         terminal.Output.WriteLine($"Wrote {file}, which contains the passwords.");
     }
@@ -104,7 +115,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
     /// <summary>Existing data is used only if the operator has named it, and if it belongs to this cluster.</summary>
     private void RequireOwnDirectories(NodePlan plan, JoinTarget cluster)
     {
-        if (!request.Replaces && !Machine.IsEmpty(plan.RaftDirectory))
+        if (!request.Replaces && !Machine.IsEmpty(plan.RaftDirectory, except: TlsDirectory.Name))
             throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Use --replace to set it aside, or choose another --raft-dir.");
         if (plan.Postgres is not { DataDirectory: var data }) return;
         cluster.RequireUsable(data);

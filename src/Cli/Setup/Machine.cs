@@ -1,12 +1,14 @@
 using System.Net;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Cli.Setup;
 
@@ -162,6 +164,25 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
         terminal.Output.WriteLine($"Stopped and disabled the {inTheWay}. Its data stays in {inTheWay.DataDirectory}.");
     }
 
+    /// <summary>Gets the cluster's CA and a certificate from a member. Null if the cluster has no managed TLS.</summary>
+    /// <exception cref="CliException">No member answers.</exception>
+    public static async Task<TlsReply?> FetchTlsAsync(NodeConfiguration node, IEnumerable<Uri> members, CancellationToken cancellation)
+    {
+        TlsAnswer answer = await TlsClient.FetchAsync(node, members, TimeSpan.FromSeconds(15), cancellation);
+        if (answer is { Reply: null, IsUnsupported: false })
+            throw new CliException($"No member has sent the TLS settings: {answer.Failure}. Start the other agents or add -d http://HOST:PORT, and repeat the command.");
+        return answer.Reply?.State is null ? null : answer.Reply;
+    }
+
+    /// <summary>Writes the files of managed TLS as the agent's user, or removes the state of an earlier cluster.</summary>
+    public Task InstallTlsAsync(NodeConfiguration node, TlsState? state, string? certificate) => User.DoAsync(() =>
+    {
+        TlsDirectory files = new(node.Raft.DataDirectory);
+        if (state is not null) files.Write(state, certificate ?? CertificateIssuer.Issue(state.Signer, TlsSettings.OrderOf(node), DateTimeOffset.UtcNow));
+        else DurableFile.Delete(files.StateFile);
+        return Task.CompletedTask;
+    });
+
     /// <summary>Creates the Raft log here, so that the agent never decides by itself to form a group.</summary>
     public Task CreateRaftLogAsync(NodeConfiguration node, bool formsGroup) => User.DoAsync(() =>
     {
@@ -197,8 +218,9 @@ internal sealed partial class Machine(SetupChoices choices, Terminal terminal)
     }
 
     /// <summary>Whether a directory is missing, empty, or the root of a new file system.</summary>
-    public static bool IsEmpty(string directory) => !Path.Exists(directory)
-        || (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).All(static entry => Path.GetFileName(entry) == LostAndFound));
+    public static bool IsEmpty(string directory, string? except = null) => !Path.Exists(directory)
+        || (Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory).Select(Path.GetFileName)
+            .All(name => name == LostAndFound || name == except));
 
     [GeneratedRegex(@"^[A-Za-z0-9_][A-Za-z0-9_.-]{0,49}\z")]
     private static partial Regex PlainName();

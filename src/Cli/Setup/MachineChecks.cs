@@ -12,9 +12,9 @@ internal sealed class MachineChecks(Machine machine, AgentService service)
     public const string Programs = "programs", Capabilities = "capabilities", Watchdog = "watchdog";
 
     /// <summary>Returns the problems.</summary>
-    public async Task<Finding[]> RunAsync(MachineNeeds needs, CancellationToken cancellation)
+    public Finding[] Run(MachineNeeds needs)
     {
-        bool lacksCapabilities = needs.VipInterface is not null && !await service.MayAssignAddressesAsync(cancellation);
+        bool lacksCapabilities = needs.VipInterface is not null && !service.MayAssignAddresses;
         return machine.User.Run(() => Problems(needs, lacksCapabilities).ToArray());
     }
 
@@ -28,8 +28,8 @@ internal sealed class MachineChecks(Machine machine, AgentService service)
         string status = machine.Choices.Start == StartMode.None ? Warning : Failed;
         if (lacksCapabilities)
         {
-            yield return new(Capabilities, status, "the virtual IP needs CAP_NET_ADMIN and CAP_NET_RAW; for the systemd unit, install vip.conf as in "
-                + "docs/connecting.md. Otherwise use --no-start, and start the agent with both capabilities");
+            yield return new(Capabilities, status, "the virtual IP needs CAP_NET_ADMIN and CAP_NET_RAW; run the command with sudo on a machine with "
+                + "systemd. Otherwise use --no-start, and start the agent with both capabilities");
         }
         if (needs.Watchdog is { } device && !HostCalls.MayWriteFile(device))
             yield return new(Watchdog, status, $"watchdog.mode is required; load the watchdog driver, and let {machine.User.Name} write to {device}");

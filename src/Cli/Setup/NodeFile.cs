@@ -1,6 +1,7 @@
 using System.Text;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
 using static Patroni.Raft.Cli.Generation.ConfigurationTemplate;
@@ -26,6 +27,7 @@ internal static class NodeFile
             + "Never copy data_dir to another node, and never restore it from a backup."),
         ("bootstrap", "Used to create the cluster, and by 'restore'. Change the settings below dcs, also pg_hba, with 'patroni-raft edit-config'."),
         ("postgresql", "The PostgreSQL of this node. The agent starts it, and writes its configuration files."),
+        ("vip", "The address that follows the primary, and the interface of this node for it."),
     ];
 
     /// <summary>The secrets of a new cluster.</summary>
@@ -43,6 +45,19 @@ internal static class NodeFile
         SettingList initdb = new([Text("data-checksums"), Map(("encoding", Text("UTF8"))), Map(("locale", Text(locale)))]);
         return Map(("bootstrap", Map(("dcs", Timings().With("postgresql", postgres)), ("initdb", initdb))));
     }
+
+    /// <summary>The settings of <c>--production</c>. Turning <c>archive_mode</c> on later would need a restart.</summary>
+    public static SettingMap Production(bool preparesArchive)
+    {
+        SettingMap dynamic = Map(
+            ("synchronous_mode", Text("quorum")), ("synchronous_fast_failover", Flag(true)), ("synchronous_cross_site", Text("prefer_remote")));
+        SettingMap archive = Map(("parameters", Map(("archive_mode", Text("on")), ("archive_command", Text("/bin/true")))));
+        return Map(("bootstrap", Map(("dcs", preparesArchive ? dynamic.With("postgresql", archive) : dynamic))));
+    }
+
+    /// <summary>The settings of <c>--vip</c>. Only a wildcard covers an address that arrives after PostgreSQL has started.</summary>
+    public static SettingMap Vip(VirtualAddress address, string device, int port) => Map(
+        ("vip", Map(("addresses", List([address.ToString()])), ("interface", Text(device)))), ("postgresql", Map(("listen", Text($"*:{port}")))));
 
     /// <summary>The whole file: the node's own settings, then those of the cluster.</summary>
     /// <param name="plan">The node.</param>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
@@ -27,7 +28,7 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     [
         .. named.Concat(node.Raft.Join)
             .Concat(node.Raft.Partners.Select(partner => new UriBuilder(node.RestApi.Url) { Host = partner.Host }.Uri))
-            .Where(url => url != new Uri(node.RestApi.Url)).Distinct(),
+            .Where(url => url.Authority != new Uri(node.RestApi.Url).Authority).Distinct(),
     ];
 
     /// <summary>Whether the agent asks a present member to add it. Otherwise <see cref="AddAsync"/> must.</summary>
@@ -37,14 +38,18 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     /// <exception cref="CliException">The node cannot be replaced now.</exception>
     public async Task<bool> PrepareAsync(AgentService service, string[] ignored, CancellationToken cancellation)
     {
-        using SignedClient client = SignedClient.Of(node, members);
-        StatusResponse? own = await client.Api.TryReadAsync<StatusResponse>(new(node.RestApi.Url), "/patroni", cancellation);
+        using SignedClient ofAgent = SignedClient.Of(node);
+        StatusResponse? own = await ofAgent.Api.TryReadAsync<StatusResponse>(new(node.RestApi.Url), "/patroni", cancellation);
         if (own?.Raft is { Leader.Value: not null, Removed: not true }) return false;
         if (own is { State: "running", Role: "primary" })
             throw new CliException($"{node.Name} is running as primary, and is not replaced. Run 'patroni-raft raft status'.");
         if (members.Count == 0)
             throw new CliException("The configuration names no other member. Add a TOKEN from 'patroni-raft token' on a member, or -d http://HOST:PORT.", 2);
 
+        // The CA was lost with the Raft directory, or has been replaced since.
+        TlsReply? tls = await Machine.FetchTlsAsync(node, members, cancellation);
+        node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls?.State));
+        using SignedClient client = SignedClient.Of(node, members);
         var inspector = new Inspector(client.Api);
         JoinTarget cluster = await JoinTarget.ReadAsync(inspector, members, terminal, cancellation);
         var self = new NodeAddresses(
@@ -52,7 +57,7 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         NodeAddresses? lost = cluster.Predecessor(self, replaces: true);
         NodeAddresses[] others = [.. cluster.Members.Where(member => member != lost)];
         members.AddRange(others.Select(MemberChecks.Api).Except(members).ToList());
-        JoinsByItself = node.Raft.AsksToJoin && others.Any(member => node.Raft.Join.Contains(MemberChecks.Api(member)));
+        JoinsByItself = node.Raft.AsksToJoin && others.Any(member => node.Raft.Join.Any(url => url.Authority == MemberChecks.Api(member).Authority));
         // Without a quorum the removal would fail, and this node's log may be needed to regain one.
         await ReadGroupAsync(client.Api, new(SilenceLimit, terminal), cancellation);
         (Installation, ServerInventory)? installed = null;
@@ -66,7 +71,7 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
                 (await cluster.SourceAsync(self.Name, cancellation)).Needs);
         }
 
-        Finding[] machineFindings = await new MachineChecks(machine, service).RunAsync(MachineNeeds.Of(node), cancellation);
+        Finding[] machineFindings = new MachineChecks(machine, service).Run(MachineNeeds.Of(node));
         await service.StopAsync(cancellation);
         try
         {
@@ -81,6 +86,7 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         }
         await ClearAsync(lost, cancellation);
         await machine.PrepareAsync(node, null, cancellation);
+        if (tls is not null) await machine.InstallTlsAsync(node, tls.State, tls.Certificate);
         // With raft.partner_addrs, an empty directory would try to form a new group.
         await machine.CreateRaftLogAsync(node, formsGroup: false);
         return true;

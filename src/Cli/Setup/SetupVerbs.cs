@@ -2,6 +2,7 @@ using System.CommandLine;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
+using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Setup;
@@ -14,6 +15,7 @@ internal static class SetupVerbs
         root.Subcommands.Add(Init(client, terminal));
         root.Subcommands.Add(Join(client, terminal));
         root.Subcommands.Add(Token(client, terminal));
+        root.Subcommands.Add(TlsVerbs.Create(client, terminal));
     }
 
     private static Command Init(ClientOptionSet client, Terminal terminal)
@@ -23,7 +25,9 @@ internal static class SetupVerbs
         var adopt = new Option<bool>("--adopt") { Description = "Take over the PostgreSQL primary that is running on this machine" };
         Option<string?> dsn = SetupOptions.Text("--dsn", "DSN", "With --adopt: connection string for a superuser (default: the local socket)");
         Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
-        var command = new Command("init", "Create a cluster with this machine as its first node") { scope, adopt, dsn, locale };
+        Option<bool> production = new("--production") { Description = "Require TLS, use quorum commit with fast failover, and prepare WAL archiving" };
+        Option<string?> vip = SetupOptions.Text("--vip", "CIDR", "Virtual IP address that follows the primary, such as 10.0.0.10/24");
+        var command = new Command("init", "Create a cluster with this machine as its first node") { scope, production, vip, adopt, dsn, locale };
         options.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
@@ -33,7 +37,12 @@ internal static class SetupVerbs
             if (choices is { Start: StartMode.None, TokenFile: not null })
                 throw new CliException("--token-file cannot be used with --no-start, because only a running agent issues tokens.", 2);
             TokenIssuer.RequireReplaceable(choices.TokenFile);
-            var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale));
+            var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale))
+            {
+                IsProduction = parsed.GetValue(production),
+                Vip = parsed.GetValue(vip) is not { } text ? null : VirtualAddress.Parse(text)
+                    ?? throw new CliException("--vip needs an unused address with a prefix length, such as 10.0.0.10/24.", 2),
+            };
             await new ClusterInit(new(choices, terminal), request).RunAsync(stop);
             return 0;
         });

@@ -7,6 +7,12 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// <summary>The files that <c>ssl</c> needs. Without them a reload leaves everything as it was, and the next start fails.</summary>
 public static class ServerCertificate
 {
+    /// <summary>The name of the file with the managed certificate and its key.</summary>
+    public const string ManagedName = "managed-node.pem";
+
+    /// <summary>Whether a path names the managed certificate, which every agent creates in its own directory.</summary>
+    public static bool IsManaged(string? path) => Path.GetFileName(path) == ManagedName;
+
     /// <summary>What is missing, or null.</summary>
     /// <param name="settings">The instance.</param>
     /// <param name="parameters">The parameters that it would get.</param>

@@ -49,6 +49,7 @@ public static class InventoryComparison
             // Defaults depend on the version and on the machine.
             if (PostgresqlConf.RecoveryParameters.Contains(name) || (old is not { IsSet: true } && now is not { IsSet: true })) continue;
             if (old is null && before.Major != after.Major) continue;
+            if (ServerCertificate.IsManaged(old?.Value) && ServerCertificate.IsManaged(now?.Value)) continue;
             // A new version can change the type, as with log_connections.
             if (old is not null && now is not null && (old.HasValue(now.Value) || spellings(old.Value).Any(now.HasValue))) continue;
             yield return now is null ? $"the setting {name} is missing"

@@ -42,6 +42,13 @@ public sealed class JoinChannel
         return Fingerprint(groupKey) == token.Fingerprint ? Create(own, groupKey, isClient: true) : null;
     }
 
+    /// <summary>The end of a client that has derived the group's key from the password.</summary>
+    public static JoinChannel Connect(string groupKey)
+    {
+        using ECDiffieHellman own = ECDiffieHellman.Create(ECCurve.NamedCurves.nistP256);
+        return new(own, groupKey, isClient: true);
+    }
+
     /// <summary>The agent's end. Null if the group has no key with this fingerprint, or if the client's key is invalid.</summary>
     public static JoinChannel? Accept(RaftSecurity security, string fingerprint, string clientKey) => GroupPairs(security)
         .Where(pair => Fingerprint(PublicKeyOf(pair)) == fingerprint).Select(pair => Create(pair, clientKey, isClient: false)).FirstOrDefault();

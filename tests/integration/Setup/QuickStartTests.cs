@@ -36,6 +36,12 @@ public sealed class QuickStartTests
         Assert.Equal("3", await first.SqlAsync("SELECT count(*) FROM pg_authid WHERE rolpassword LIKE 'SCRAM-SHA-256$%'"));
         Assert.DoesNotContain(first.Configuration.Postgresql!.Superuser.Password!, await File.ReadAllTextAsync(witness.File), StringComparison.Ordinal);
 
+        // The members verify each other, and scripts without the CA keep working.
+        Assert.Contains("sslmode=verify-full", await second.SqlAsync("SELECT conninfo FROM pg_stat_wal_receiver"));
+        Assert.Equal(202, await TlsClients.ReloadAsync(first, "http"));
+        Assert.Equal($"{first.Api}/patroni", (string?)(await first.GetAsync("/cluster")).Json!["members"]![0]!["api_url"]);
+        Assert.Equal(0, (await TlsClients.PsqlAsync(first, "sslmode=disable")).ExitCode);
+
         // A repetition changes nothing, although the token is used up.
         string before = await File.ReadAllTextAsync(second.File);
         Assert.Contains("already", (await cluster.MustAsync(["join", token, .. second.Options])).Output, StringComparison.Ordinal);

@@ -148,7 +148,7 @@ function member(name) {
       !isLeader(one) && el('button', { type: 'button', click: () => reinitialize(one) }, 'Re-clone …')));
 }
 
-const ownUrl = one => one.api_url.replace(/patroni$/, '');
+const ownUrl = one => apiOf(one).replace(/patroni$/, '');
 
 /** Where a member is asked itself: this page's own node under the address at which it answers. */
 const baseOf = one => seen.self === one.name ? at : ownUrl(one);

@@ -49,7 +49,9 @@ async function learnRights(header = account.header) {
 const mayChange = () => account.is === 'none' || account.is === 'given';
 
 /** As the browser writes it, so that it can be compared with the address of this page. */
-const urlOf = peer => new URL(peer.api_url.replace(/\/*$/, '/'), home).href;
+// With managed TLS, a node that advertises HTTP also serves HTTPS.
+const apiOf = peer => peer.api_url.replace(/^http:/, location.protocol);
+const urlOf = peer => new URL(apiOf(peer).replace(/\/*$/, '/'), home).href;
 
 function rememberOthers(state) {
   others = Object.values(state.peers).map(urlOf);

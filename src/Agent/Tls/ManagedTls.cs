@@ -1,0 +1,60 @@
+using System.Collections.Immutable;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.StateMachine.Tls;
+
+namespace Patroni.Raft.Agent.Tls;
+
+/// <summary>The effect of managed TLS on a node's settings. The operator's own TLS settings always win.</summary>
+/// <param name="Files">The node's files.</param>
+/// <param name="Mode">The cluster's mode.</param>
+/// <param name="Roots">The trusted CAs, as PEM.</param>
+public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
+{
+    /// <summary>Reads a node's files. Null if the node has no managed TLS, or if this user cannot read the files.</summary>
+    public static ManagedTls? Read(string? raftDirectory) => raftDirectory is null ? null : Of(new(raftDirectory), new TlsDirectory(raftDirectory).Read());
+
+    /// <summary>The effect of a state.</summary>
+    public static ManagedTls? Of(TlsDirectory files, TlsState? state) => state is null ? null : new(files, state.Mode, state.Roots());
+
+    /// <summary>Whether the operator's configuration decides about the certificate of PostgreSQL.</summary>
+    public static bool IsOverridden(PostgresSettings settings) =>
+        !settings.HasManagedCertificate && new[] { settings.Parameters, settings.AsPrimary.Parameters, settings.AsReplica.Parameters }
+            .Any(static parameters => parameters.ContainsKey("ssl") || parameters.ContainsKey("ssl_cert_file") || parameters.ContainsKey("ssl_key_file"));
+
+    /// <summary>A node with its own API certificate and no CA file keeps trusting the system's CAs.</summary>
+    internal CtlSettings Apply(CtlSettings ctl, bool hasOwnCertificate) =>
+        hasOwnCertificate && ctl.CaCert is null ? ctl : ctl with { Managed = this };
+
+    internal PostgresSettings Apply(PostgresSettings settings, bool isStandbyCluster)
+    {
+        bool isOwn = IsOverridden(settings);
+
+        // The leader of a standby cluster connects to a server with another CA.
+        KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !isStandbyCluster
+            ? [new("sslmode", "verify-full"), new("sslrootcert", Files.RootsFile)]
+            : Mode == TlsMode.Required ? [new("sslmode", "require")] : [];
+        Credentials Secure(Credentials user) =>
+            user.Options.ContainsKey("sslmode") || user.Options.ContainsKey("sslrootcert") ? user : user with { Options = user.Options.SetItems(login) };
+
+        return settings with
+        {
+            HasManagedCertificate = !isOwn,
+            Parameters = isOwn ? settings.Parameters.SetItem("ssl", settings.Parameters.GetValueOrDefault("ssl", "on"))
+                : settings.Parameters.SetItems([new("ssl", "on"), new("ssl_cert_file", Files.CertificateFile), new("ssl_key_file", Files.CertificateFile)]),
+            Replication = Secure(settings.Replication),
+            RemoteReplication = isStandbyCluster ? Secure(settings.Replication) : settings.Replication,
+            RewindCredentials = Secure(settings.RewindCredentials),
+            PgHba = Guard(settings.PgHba),
+            AsPrimary = Guard(settings.AsPrimary),
+            AsReplica = Guard(settings.AsReplica),
+            AsStandbyLeader = settings.AsStandbyLeader is { } leading ? Guard(leading) : null,
+        };
+    }
+
+    private RoleSettings Guard(RoleSettings role) => role.PgHba.IsEmpty ? role : role with { PgHba = Guard(role.PgHba) };
+
+    private ImmutableArray<string> Guard(ImmutableArray<string> rules) => Mode != TlsMode.Required || rules.IsEmpty
+        ? rules
+        : ["hostnossl all all all reject", "hostnossl replication all all reject", .. rules];
+}

@@ -1,0 +1,180 @@
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Linux;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Agent.Tls;
+
+/// <summary>
+/// Keeps the node's managed certificate valid. It runs beside the HA loop and needs no quorum. A database node signs its
+/// own certificate. A witness, and a node that lacks the CA, asks the database nodes.
+/// </summary>
+public sealed partial class TlsManager(ConfigurationStore configuration, Func<ClusterState> cluster, ILogger<TlsManager> logger) : IDisposable
+{
+    private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30), RetryPause = TimeSpan.FromSeconds(1), FetchLimit = TimeSpan.FromSeconds(5);
+
+    private readonly TlsDirectory files = new(configuration.Current.Raft.DataDirectory);
+    private readonly SemaphoreSlim gate = new(1), wake = new(0);
+    private readonly CancellationTokenSource ending = new();
+    private volatile Installed? installed;
+    private volatile string failure = "";
+    private string? certificateOfPostgres;
+    private bool isJoining, mustFetch;
+
+    /// <summary>Makes PostgreSQL read the certificate again. Returns false if PostgreSQL is not running.</summary>
+    public Func<bool>? ReloadPostgres { get; set; }
+
+    /// <summary>The state in effect. Null without managed TLS.</summary>
+    public TlsState? State => installed?.State;
+
+    /// <summary>The certificate for new connections to the REST API.</summary>
+    public SslStreamCertificateContext? ServerContext => installed?.Context;
+
+    /// <summary>When the node's certificate and the CA expire.</summary>
+    public IEnumerable<(string Name, DateTimeOffset End)> Expiries => installed is { } own ? [("node", own.Facts.End), ("ca", own.Authority.End)] : [];
+
+    /// <summary>The problem that needs the operator, or an empty text.</summary>
+    public string Trouble => installed?.Authority.End is { } end && end - DateTimeOffset.UtcNow < RenewalRules.AuthorityNotice
+        ? $"the cluster's CA is valid only until {TimeText.Utc(end)}; run 'patroni-raft tls rotate-ca'"
+        : installed is null ? "" : failure;
+
+    /// <summary>Renews an expired certificate before any server uses it, and starts the background work.</summary>
+    /// <returns>Null, or why the node must not start. Without its files, it would accept unencrypted connections.</returns>
+    public async Task<string?> StartAsync()
+    {
+        NodeConfiguration node = configuration.Current;
+        mustFetch = isJoining = !node.Raft.Join.IsEmpty && HostChecks.IsFirstStart(node);
+        if (File.Exists(files.StateFile))
+        {
+            TlsState? stored = files.Read();
+            if (stored is not null && Installed.Of(stored, DurableFile.TryRead(files.CertificateFile)) is { } found) Use(found);
+            if (stored?.Signer.Key is not null) await ReviewAsync(stored);
+            if (installed is null)
+                return $"The TLS files in {files.Location} are damaged or inaccessible. Correct their owner, or move that directory away, start the agent, and run 'patroni-raft tls enable'.";
+        }
+
+        configuration.Reloaded += Wake;
+        _ = Task.Run(RunAsync);
+        return null;
+    }
+
+    /// <summary>Gives a node that has just joined the cluster's present state, before the node clones.</summary>
+    public Task JoinedAsync() => isJoining ? ReviewAsync(null, fetches: true) : Task.CompletedTask;
+
+    /// <summary>Takes a state from the command line. Returns null, or why the state was not taken.</summary>
+    public async Task<string?> TakeAsync(TlsState state)
+    {
+        await ReviewAsync(state);
+        return State?.WithoutKeys() == state.WithoutKeys() ? null : state.MayReplace(State) ? failure : "another 'tls' command has changed the cluster";
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        configuration.Reloaded -= Wake;
+        ending.Cancel();
+    }
+
+    private void Wake(NodeConfiguration node) => wake.Release();
+
+    private async Task RunAsync()
+    {
+        for (TimeSpan retry = RetryPause; ;)
+        {
+            await ReviewAsync(null);
+            bool isDone = failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
+            TimeSpan usual = installed is null ? LongestPause : Shorter(LongestPause, TlsSettings.OrderOf(configuration.Current).Lifetime / 12);
+            await wake.WaitAsync(isDone ? usual : retry, ending.Token);
+            retry = isDone ? RetryPause : Shorter(retry * 1.5, usual);
+        }
+
+        static TimeSpan Shorter(TimeSpan one, TimeSpan other) => one < other ? one : other;
+    }
+
+    private async Task ReviewAsync(TlsState? offered, bool fetches = false)
+    {
+        await gate.WaitAsync(ending.Token);
+        string before = failure;
+        try
+        {
+            mustFetch |= fetches;
+            if (offered is null && mustFetch) await FetchAsync();
+            if ((offered?.MayReplace(State) == true ? offered : State) is { } state) await RenewAsync(state);
+            failure = "";
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
+            failure = $"the managed certificate in {files.Location} cannot be renewed: {ErrorText.Of(error)}";
+            if (failure != before && installed is not null) LogFailure(failure);
+        }
+        finally
+        {
+            gate.Release();
+        }
+    }
+
+    private async Task RenewAsync(TlsState state)
+    {
+        (CertificateOrder order, DateTimeOffset now) = (TlsSettings.OrderOf(configuration.Current), DateTimeOffset.UtcNow);
+        CertificateFacts? authority = state == State ? installed!.Authority : CertificateIssuer.Read(state.Signer.Certificate, null);
+        if (!RenewalRules.IsDue(installed?.Facts, order, authority ?? throw new IOException("the CA is damaged"), now)) Install(state, installed!.Pem);
+        else if (state.Signer.Key is not null) Install(state, CertificateIssuer.Issue(state.Signer, order, now));
+        else if (!await FetchAsync()) throw new IOException("no database node has the current CA; run 'patroni-raft tls enable'");
+
+        if (certificateOfPostgres != installed!.Pem && ReloadPostgres?.Invoke() == true) certificateOfPostgres = installed.Pem;
+    }
+
+    /// <summary>Returns whether a member has sent a certificate.</summary>
+    private async Task<bool> FetchAsync()
+    {
+        NodeConfiguration node = configuration.Current;
+        Uri[] peers = [.. from peer in cluster().Peers.Values where peer is { Kind: PeerKind.Data, ApiUrl.Length: > 0 } select new Uri(peer.ApiUrl)];
+        TlsAnswer answer = await TlsClient.FetchAsync(node, peers.Length > 0 ? peers : node.Raft.Join, FetchLimit, ending.Token);
+        if (answer is { Reply: null, IsUnsupported: false } && State?.Signer.Key is null) throw new IOException(answer.Failure);
+        bool isUsable = answer.Reply?.State?.MayReplace(State) == true;
+        if (isUsable) Install(answer.Reply!.State!, answer.Reply.Certificate!);
+        mustFetch = false;
+        return isUsable;
+    }
+
+    /// <summary>Also restores files that were deleted or changed while the agent runs.</summary>
+    private void Install(TlsState state, string pem)
+    {
+        if (configuration.Current.IsWitness) state = state.WithoutKeys();
+        Installed next = state == State && pem == installed!.Pem ? installed : Installed.Of(state, pem) ?? throw new IOException("the CA is damaged");
+        files.Write(state, pem);
+        if (pem != installed?.Pem) LogIssued(next.Facts.End);
+        if (installed is null) wake.Release();
+        Use(next);
+    }
+
+    private void Use(Installed next)
+    {
+        installed = next;
+        configuration.Apply(ManagedTls.Of(files, next.State)!);
+    }
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Installed a managed certificate that is valid until {End:u}")]
+    private partial void LogIssued(DateTimeOffset end);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "{Failure}")]
+    private partial void LogFailure(string failure);
+
+    private sealed record Installed(TlsState State, string Pem, CertificateFacts Facts, CertificateFacts Authority)
+    {
+        // Without its own trust, the context would load all CAs of the system to look for the issuer.
+        public SslStreamCertificateContext Context => field ??= SslStreamCertificateContext.Create(
+            X509Certificate2.CreateFromPem(Pem, Pem), null, offline: true,
+            SslCertificateTrust.CreateForX509Collection([X509Certificate2.CreateFromPem(State.Signer.Certificate)]));
+
+        public static Installed? Of(TlsState state, string? pem) =>
+            CertificateIssuer.Read(pem, pem) is { } facts && CertificateIssuer.Read(state.Signer.Certificate, state.Signer.Key) is { } authority
+                ? new(state, pem!, facts, authority)
+                : null;
+    }
+}

@@ -1,0 +1,94 @@
+using System.CommandLine;
+using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Tls;
+
+namespace Patroni.Raft.Cli.Setup;
+
+/// <summary><c>tls show</c>, <c>tls enable</c> and <c>tls rotate-ca</c>.</summary>
+internal static class TlsVerbs
+{
+    private const string NotEnabled = "Managed TLS is not turned on. Run 'patroni-raft tls enable'.";
+    private const string FinishAdvice = "Give the output of 'patroni-raft tls show' to every client. Then run 'patroni-raft tls rotate-ca --finish'.";
+
+    public static Command Create(ClientOptionSet client, Terminal terminal)
+    {
+        Option<bool> require = new("--require") { Description = "Also refuse PostgreSQL logins and REST API changes without TLS" };
+        Option<bool> allowPlain = new("--allow-plain") { Description = "Accept connections without TLS again" };
+        Option<bool> finish = new("--finish") { Description = "All clients trust the new CA: reissue the certificates, and drop the old CA" };
+        Command show = new("show", "Print the CA for clients, and a connection string on standard error");
+        Command enable = new("enable", "Turn on managed TLS in a running cluster") { require, allowPlain };
+        Command rotate = new("rotate-ca", "Replace the cluster's CA, in two steps") { finish };
+
+        TlsRollout Open(ParseResult parsed)
+        {
+            using SignedClient signed = client.OpenSigned(parsed);
+            return new(signed.Found, terminal);
+        }
+
+        show.SetAction(async (parsed, stop) => Show(await Open(parsed).ReadAsync(stop), terminal));
+        rotate.SetAction((parsed, stop) => RotateAsync(Open(parsed), parsed.GetValue(finish), terminal, stop));
+        enable.SetAction((parsed, stop) =>
+        {
+            if (parsed.GetValue(require)) SetupOptions.Refuse(parsed, "with --require", allowPlain);
+            TlsMode? wanted = parsed.GetValue(require) ? TlsMode.Required : parsed.GetValue(allowPlain) ? TlsMode.Verified : null;
+            return EnableAsync(Open(parsed), wanted, terminal, stop);
+        });
+        return new("tls", "Manage the certificates of PostgreSQL and the REST API") { show, enable, rotate };
+    }
+
+    private static void Show(TlsReply cluster, Terminal terminal)
+    {
+        TlsState state = cluster.State ?? throw new CliException(NotEnabled);
+        TlsMember[] servers = [.. cluster.Members.Where(static member => member.Host is { Length: > 0 })];
+        string hosts = string.Join(',', servers.Select(server => cluster.VirtualAddress ?? server.Host));
+        string ports = string.Join(',', servers.Select(static server => server.Port));
+        if (servers.DistinctBy(static server => server.Port).ToArray() is [{ Port: { } port }]) (hosts, ports) = (cluster.VirtualAddress ?? hosts, $"{port}");
+
+        terminal.Output.Write(state.Roots());
+        terminal.Error.WriteLine(cluster.HasOwnCertificate
+            ? "PostgreSQL has its own certificates, so this CA is only for the REST API."
+            : $"Save the CA as ca.crt on each client, and connect with:\n  host={hosts} port={ports} target_session_attrs=read-write sslmode=verify-full sslrootcert=ca.crt");
+        if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
+    }
+
+    private static async Task EnableAsync(TlsRollout rollout, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
+    {
+        TlsState? state = await rollout.SurveyAsync(wanted ?? TlsMode.Verified, cancellation);
+        TlsMode goal = wanted ?? (state?.Mode == TlsMode.Required ? TlsMode.Required : TlsMode.Verified);
+
+        // The way back must not wait for a requirement that a member cannot meet.
+        if (state?.Mode > goal) state = state.Towards(goal);
+        if (state is not null) await rollout.CatchUpAsync(state, cancellation);
+        for (state ??= new(1, TlsMode.Offered, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)); state is not null; state = state.Towards(goal))
+        {
+            await rollout.SpreadAsync(state, cancellation);
+            terminal.Output.WriteLine(state.Mode switch
+            {
+                TlsMode.Offered => "Every member has a certificate.",
+                TlsMode.Verified => "The members and the command line use TLS. 'patroni-raft tls show' prints the CA for clients.",
+                _ => "PostgreSQL logins and REST API changes require TLS. Open sessions continue.",
+            });
+        }
+
+        if (goal != TlsMode.Required) terminal.Output.WriteLine("Clients can still connect without TLS. To refuse them, add --require.");
+    }
+
+    private static async Task RotateAsync(TlsRollout rollout, bool finishes, Terminal terminal, CancellationToken cancellation)
+    {
+        TlsState? state = await rollout.SurveyAsync(null, cancellation) ?? throw new CliException(NotEnabled);
+        await rollout.CatchUpAsync(state, cancellation);
+        if (!finishes)
+        {
+            await rollout.SpreadAsync(state.BeginRotation(CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)) ?? state, cancellation);
+            terminal.Output.WriteLine($"Every member trusts the old and the new CA. {FinishAdvice}");
+            return;
+        }
+
+        bool isRotating = state.ContinueRotation() is not null;
+        for (; state is not null; state = state.ContinueRotation()) await rollout.SpreadAsync(state, cancellation);
+        terminal.Output.WriteLine(isRotating
+            ? "Every member has a certificate from the new CA. To remove the old CA from the clients, give them the output of 'patroni-raft tls show' again."
+            : "No replacement of the CA is in progress. 'patroni-raft tls rotate-ca' begins one.");
+    }
+}

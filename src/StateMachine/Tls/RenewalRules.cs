@@ -1,0 +1,27 @@
+namespace Patroni.Raft.StateMachine.Tls;
+
+/// <summary>The names and the lifetime that a node wants for its certificate.</summary>
+public sealed record CertificateOrder(IReadOnlyList<string> Names, TimeSpan Lifetime);
+
+/// <summary>The parts of a certificate that decide its renewal. Every CA has another name.</summary>
+public sealed record CertificateFacts(string Issuer, IReadOnlyList<string> Names, DateTimeOffset Begin, DateTimeOffset End);
+
+/// <summary>Decides when a managed certificate is renewed, and when the operator is warned.</summary>
+public static class RenewalRules
+{
+    /// <summary>Certificates are valid from this long before their issue, for machines whose clock is behind.</summary>
+    public static readonly TimeSpan Backdating = TimeSpan.FromDays(1);
+
+    /// <summary>The warning before a CA expires. Every client needs the new CA within this time.</summary>
+    public static readonly TimeSpan AuthorityNotice = TimeSpan.FromDays(180);
+
+    /// <summary>The end of a new certificate, which never outlives its CA.</summary>
+    public static DateTimeOffset EndOf(CertificateOrder order, CertificateFacts authority, DateTimeOffset now) =>
+        now + order.Lifetime < authority.End ? now + order.Lifetime : authority.End;
+
+    /// <summary>Whether the node needs a new certificate. Null stands for a missing or damaged one.</summary>
+    public static bool IsDue(CertificateFacts? own, CertificateOrder order, CertificateFacts authority, DateTimeOffset now) =>
+        own is null || own.Issuer != authority.Issuer || !own.Names.SequenceEqual(order.Names) || own.Begin > now
+        || own.End - own.Begin > order.Lifetime + Backdating + TimeSpan.FromSeconds(1)
+        || (own.End - now < order.Lifetime * 2 / 3 && own.End < authority.End);
+}

@@ -1,0 +1,186 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.StateMachine.Tls;
+using Xunit;
+using static Patroni.Raft.IntegrationTests.Setup.TlsClients;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary>docs/tls.md on running clusters.</summary>
+public sealed class ManagedTlsTests
+{
+    // A busy machine must not cause a failover in tests that allow no failed write.
+    private const string Patient = """{"bootstrap": {"dcs": {"ttl": 30}}}""";
+
+    /// <summary>With PATRONI_RAFT_TLS_SECONDS, certificates live one minute, and the load runs for that many seconds.</summary>
+    [Fact]
+    public Task Production_cluster_renews_certificates_and_replaces_its_CA_under_load() => SetupCluster.RunAsync(async cluster =>
+    {
+        int seconds = int.Parse(Environment.GetEnvironmentVariable("PATRONI_RAFT_TLS_SECONDS") ?? "0");
+        (SetupNode first, SetupNode second, SetupNode witness) = (cluster["n1"], cluster["n2"], cluster["n3"]);
+        await cluster.MustAsync(["init", "main", "--production", "--no-start", .. first.Options]);
+        first.Edit(Patient);
+        first.Edit($$"""{"tls": {"certificate_lifetime": {{(seconds > 0 ? 60 : 30)}}, "names": ["db.example.com"]} }""");
+        SetupNode[] all = await StartAsync(cluster);
+        string advice = (await SaveRootsAsync(cluster, witness)).Error.Split('\n')[1].Replace("ca.crt", RootsOf(first));
+
+        Assert.Equal("on /bin/true\n", (await PsqlAsync(first, advice, "SELECT current_setting('archive_mode') || ' ' || current_setting('archive_command')")).Output);
+        await Wait.UntilAsync("quorum commit", async () => (await first.GetAsync("/cluster")).Body.Contains("quorum_standby", StringComparison.Ordinal));
+        await RequiresTlsAsync(cluster, first);
+        Assert.DoesNotContain("PRIVATE", await File.ReadAllTextAsync(FilesOf(witness).StateFile));
+        foreach (SetupNode node in all)
+        {
+            await Shell.MustAsync("openssl", "verify", "-x509_strict", "-purpose", "sslserver", "-verify_hostname", "db.example.com",
+                "-CAfile", RootsOf(node), FilesOf(node).CertificateFile);
+        }
+
+        string oldRoots = RootsOf(first) + ".old";
+        File.Copy(RootsOf(first), oldRoots);
+        await UnderLoadAsync(first, Verified(first), all, async () =>
+        {
+            Stopwatch running = Stopwatch.StartNew();
+            do await Task.WhenAll(all.Select(RenewalAsync));
+            while (running.Elapsed.TotalSeconds < seconds);
+
+            await cluster.MustAsync("tls", "rotate-ca", "-c", second.File);
+            await SaveRootsAsync(cluster, first);
+            await cluster.MustAsync("tls", "rotate-ca", "-c", first.File);
+            await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", witness.File);
+            Assert.Single(Regex.Matches((await SaveRootsAsync(cluster, first)).Output, "BEGIN"));
+        });
+        Assert.Contains("certificate verify failed", (await PsqlAsync(second, $"sslmode=verify-full sslrootcert={oldRoots}")).Error);
+
+        // A lost disk takes the CA with it, and the members accept only HTTPS.
+        await second.CrashAsync();
+        Directory.Delete(second.RaftDirectory, recursive: true);
+        await cluster.RefusedAsync("Every member must answer", "tls", "rotate-ca", "-c", first.File);
+        await cluster.MustAsync("join", "--replace", "--file", second.File);
+
+        foreach (SetupNode node in all) await node.CrashAsync();
+        TlsAuthority authority = FilesOf(first).Read()!.Signer;
+        DateTimeOffset past = DateTimeOffset.UtcNow.AddHours(-1);
+        foreach (SetupNode node in all)
+            File.WriteAllText(FilesOf(node).CertificateFile, CertificateIssuer.Issue(authority, TlsSettings.OrderOf(node.Configuration), past));
+        Start(cluster, second);
+        await Wait.UntilAsync("a valid certificate without a quorum", () => AnswersAsync(second));
+        await RenewalAsync(second);
+        Start(cluster, witness);
+        Start(cluster, first);
+        await Wait.UntilAsync("a valid certificate on the witness", () => AnswersAsync(witness));
+        await Wait.UntilAsync("replication", async () => await first.StreamsAsync() || await second.StreamsAsync());
+        await Wait.UntilAsync("a verified write", async () => (await PsqlAsync(first, advice, "INSERT INTO load VALUES (2)")).ExitCode == 0);
+    });
+
+    [Fact]
+    public Task Running_cluster_gets_TLS_without_a_failed_write_and_doctor_measures_it() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode first, SetupNode second, SetupNode witness) = (cluster["n1"], cluster["n2"], cluster["n3"]);
+        await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
+        await cluster.RefusedAsync("without --production", ["init", "main", "--production", .. first.Options]);
+        Directory.Delete(FilesOf(first).Location, recursive: true);
+        first.Edit(Patient);
+        first.Edit("""{"bootstrap": {"dcs": {"synchronous_mode": "quorum", "synchronous_fast_failover": true}}}""");
+        await StartAsync(cluster);
+        await cluster.RefusedAsync("tls enable", "tls", "show", "-c", first.File);
+        await WarnsAsync(cluster, "api-tls .*plain HTTP", "postgres-tls .*offers no TLS");
+
+        int? postmaster = ProcessControl.PostmasterOf(first.Data);
+        await UnderLoadAsync(first, "sslmode=disable", [], () => cluster.MustAsync("tls", "enable", "-c", second.File));
+        string roots = (await SaveRootsAsync(cluster, first)).Output;
+        Assert.Equal((202, 202), (await ReloadAsync(witness, "http"), await ReloadAsync(witness, "https")));
+        await UnderLoadAsync(first, Verified(first), [first, second, witness], () => cluster.MustAsync("tls", "enable", "--require", "-c", first.File));
+
+        // A repetition repairs a node, and keeps the CA and the requirement.
+        await witness.CrashAsync();
+        File.WriteAllText(FilesOf(witness).StateFile, "{}");
+        await cluster.RefusedAsync("move that directory away", "run", witness.File);
+        Directory.Delete(FilesOf(witness).Location, recursive: true);
+        Start(cluster, witness);
+        await Wait.UntilAsync("the plain witness", async () => (string?)(await first.GetAsync("/state")).Json?["peers"]?["n3"]?["api_url"] == witness.Api);
+        await cluster.MustAsync("tls", "enable", "-c", first.File);
+        Assert.Equal(roots, (await SaveRootsAsync(cluster, witness)).Output);
+        await RequiresTlsAsync(cluster, first);
+        await cluster.RefusedAsync("--allow-plain", "edit-config", "-c", first.File, "--force", "-p", "ssl=off");
+        Assert.Equal(postmaster, ProcessControl.PostmasterOf(first.Data));
+
+        await cluster.MustAsync("tls", "enable", "--allow-plain", "-c", first.File);
+        second.Edit("""{"postgresql": {"authentication": {"replication": {"sslmode": "disable"}}}}""");
+        Assert.Equal(202, await ReloadAsync(second, "http"));
+        await WarnsAsync(cluster, "api-tls .*--require", "postgres-tls +n1: replication to n2 ");
+
+        // A directory in the place of the temporary file makes the renewal for a new name fail.
+        Directory.CreateDirectory(FilesOf(second).CertificateFile + ".tmp");
+        second.Edit("""{"tls": {"names": ["new.example.com"]}}""");
+        Assert.Equal(202, await ReloadAsync(second, "https"));
+        await Wait.UntilAsync("the problem", async () => (await first.GetAsync("/cluster")).Body.Contains("certificate.trouble", StringComparison.Ordinal));
+        Directory.Delete(FilesOf(second).CertificateFile + ".tmp");
+        await Wait.UntilAsync("the new name", async () => (await PsqlAsync(second, $"{Verified(second)} host=new.example.com hostaddr=127.0.0.1")).ExitCode == 0);
+    });
+
+    [Fact]
+    public Task Own_certificates_replace_the_managed_ones() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode first, SetupNode second) = (cluster["n1"], cluster["n2"]);
+        Authority authority = await Authority.CreateAsync(cluster.Root);
+        (string certificate, string key) = await authority.IssueAsync("own", "127.0.0.1", "serverAuth");
+        await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
+        first.Edit(Patient);
+        first.Edit($$"""{"restapi": {"certfile": "{{certificate}}", "keyfile": "{{key}}"}, "ctl": {"cacert": "{{authority.Certificate}}"} }""");
+        await cluster.MustAsync(["join", await cluster.InitAsync(first), .. second.Options]);
+
+        // The standby refuses a certificate that its configuration does not know.
+        foreach (string sql in (string[])[$"ALTER SYSTEM SET ssl_cert_file = '{certificate}'", $"ALTER SYSTEM SET ssl_key_file = '{key}'", "SELECT pg_reload_conf()"])
+            await first.SqlAsync(sql);
+        await WarnsAsync(cluster, "postgres-tls +n1: .*managed certificate");
+        await first.SqlAsync("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
+        await Wait.UntilAsync("the standby's refusal", () => Shell.Tail($"{second.Data}.agent/postgresql.log", 50).Contains("certificate verify failed", StringComparison.Ordinal));
+        await first.SqlAsync("ALTER SYSTEM RESET ALL");
+
+        await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-p", "ssl=on", "-p", $"ssl_cert_file={certificate}", "-p", $"ssl_key_file={key}");
+        await Wait.UntilAsync("the own certificate", async () => (await PsqlAsync(second, Verified(second))).ExitCode == 0);
+        await cluster.MustAsync("tls", "enable", "--require", "-c", first.File);
+        await Wait.UntilAsync("replication", async () => await first.SqlAsync("SELECT ssl::text FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)") == "true");
+        Assert.True(await AnswersAsync(second));
+
+        second.Edit($$"""{"ctl": {"cacert": "{{FilesOf(second).RootsFile}}"} }""");
+        Assert.Equal(202, await ReloadAsync(second, "https"));
+        await WarnsAsync(cluster, "api-tls +n2: an HTTPS request");
+    });
+
+    private static TlsDirectory FilesOf(SetupNode node) => new(node.RaftDirectory);
+
+    private static void Start(SetupCluster cluster, SetupNode node) => Product.StartLogged(cluster.Root, node.File + ".log", "run", node.File).Dispose();
+
+    private static async Task<SetupNode[]> StartAsync(SetupCluster cluster)
+    {
+        string token = await cluster.InitAsync(cluster["n1"]);
+        await cluster.MustAsync(["join", token, .. cluster["n2"].Options]);
+        await cluster.MustAsync(["join", token, "--witness", .. cluster["n3"].WitnessOptions]);
+        return [cluster["n1"], cluster["n2"], cluster["n3"]];
+    }
+
+    private static async Task RequiresTlsAsync(SetupCluster cluster, SetupNode primary)
+    {
+        Assert.Contains("pg_hba.conf rejects", (await PsqlAsync(primary, "sslmode=disable")).Error);
+        Assert.Equal((200, 403, 202), ((await primary.GetAsync("/primary")).Status, await ReloadAsync(primary, "http"), await ReloadAsync(primary, "https")));
+        Assert.Equal(401, (await Rest.SendAsync(HttpMethod.Post, primary.Api + TlsClient.RequestPath, new JsonObject())).Status);
+        string report = (await cluster.TryAsync("doctor", "-c", primary.File)).Output;
+        Assert.Matches("ok +api-tls +n1, n2, n3:", report);
+        Assert.Matches("ok +postgres-tls +n1, n2:", report);
+        Assert.DoesNotContain("ssl_cert_file", report);
+    }
+
+    private static Task WarnsAsync(SetupCluster cluster, params string[] warnings) => Wait.UntilAsync(string.Join(", ", warnings), async () =>
+        await cluster.TryAsync("doctor", "-c", cluster["n1"].File) is var doctor && warnings.All(warning => Regex.IsMatch(doctor.Output, $"warning +{warning}")));
+
+    private static async Task RenewalAsync(SetupNode node)
+    {
+        string before = await Wait.ForAsync("the metric", ExpiryAsync);
+        await Wait.UntilAsync($"a renewal on {node.Name}", async () => (await ExpiryAsync() ?? before) != before);
+
+        async Task<string?> ExpiryAsync() =>
+            (await node.GetAsync("/metrics")).Body.Split('\n').FirstOrDefault(static line => line.Contains("certificate=\"node\"", StringComparison.Ordinal));
+    }
+}

@@ -1,0 +1,55 @@
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Setup;
+
+/// <summary><c>init --vip</c>, and <c>--production</c> for a server that already runs.</summary>
+public sealed class ProductionInitTests
+{
+    [Fact]
+    public Task Every_node_finds_its_interface_for_the_virtual_IP_and_the_certificate_names_the_address() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode first, SetupNode second) = (cluster["n1"], cluster["n2"]);
+        await cluster.RefusedAsync("prefix length", ["init", "main", "--vip", "db.example.com", .. first.Options]);
+
+        // In a private network. The subnet moves to another interface before the join, as if that were another machine.
+        string script = $"""
+            ip link set lo up
+            ip link add one type veth peer name two
+            ip link set one up
+            ip link set two up
+            "$@" init main --vip 192.0.2.100/24 {string.Join(' ', first.Options)} 2>&1 | grep 'no interface'
+            ip address add 192.0.2.1/24 dev one
+            "$@" init main --production --vip 192.0.2.100/24 --token-file token {string.Join(' ', first.Options)}
+            "$@" tls show -c {first.File} >ca.crt
+            ip address del 192.0.2.1/24 dev one
+            ip address add 192.0.2.2/24 dev two
+            "$@" join --token-file token --no-start {string.Join(' ', second.Options)}
+            openssl verify -verify_ip 192.0.2.100 -CAfile ca.crt {second.RaftDirectory}/tls/managed-node.pem
+            """;
+        Printed printed = await Product.RunProgramAsync(cluster.Root, "unshare",
+            ["--user", "--map-current-user", "--keep-caps", "--net", "sh", "-ec", script, "sh", .. Product.Executable], seconds: 240);
+
+        Assert.True(printed.ExitCode == 0, printed.Output + printed.Error);
+        Assert.Contains($"host=192.0.2.100 port={first.Port} ", printed.Error);
+        Assert.Equal(("one", "two"), (first.Configuration.Vip.Interface, second.Configuration.Vip.Interface));
+        Assert.All([first, second], static node => Assert.Equal("*", Assert.Single(node.Configuration.Postgresql!.ListenHosts)));
+    });
+
+    [Fact]
+    public Task Adopted_server_requires_TLS_and_keeps_its_archive_settings() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode node = cluster["n1"];
+        await Shell.MustAsync($"{Product.PostgresBinaries}/initdb", "-D", node.Data, "-U", "postgres", "-N", "--auth=trust");
+        await File.AppendAllTextAsync($"{node.Data}/postgresql.conf", $"port = {node.Port}\nunix_socket_directories = '{cluster.Root}'\n");
+        await Shell.MustAsync($"{Product.PostgresBinaries}/pg_ctl", "-D", node.Data, "-l", $"{cluster.Root}/server.log", "-w", "start");
+
+        Printed adopted = await cluster.MustAsync(
+            ["init", "main", "--adopt", "--production", "--dsn", $"host={cluster.Root} port={node.Port} user=postgres", .. node.WitnessOptions]);
+
+        Assert.DoesNotContain("After the adoption", adopted.Error);
+        Assert.DoesNotContain("archive_", (await node.GetAsync("/config")).Body);
+        await TlsClients.SaveRootsAsync(cluster, node);
+        Assert.Equal("1\n", (await TlsClients.PsqlAsync(node, TlsClients.Verified(node))).Output);
+        await Wait.UntilAsync("the refusal", async () => (await TlsClients.PsqlAsync(node, "sslmode=disable")).Error.Contains("rejects", StringComparison.Ordinal));
+    });
+}

@@ -1,0 +1,66 @@
+using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.StateMachine.Tls;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>The steps of managed TLS, and the renewal of real certificates.</summary>
+public sealed class TlsRulesTests
+{
+    private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+    private static readonly CertificateOrder Order = new(["db.example.com", "10.0.0.1", "::1"], TimeSpan.FromDays(90));
+    private static readonly TlsAuthority Old = CertificateIssuer.NewAuthority(Now), New = CertificateIssuer.NewAuthority(Now);
+    private static readonly TlsState First = new(1, TlsMode.Offered, Old);
+
+    [Theory]
+    [InlineData(-2, true)]
+    [InlineData(0, false)]
+    [InlineData(29, false)]
+    [InlineData(31, true)]
+    [InlineData(400, true)]
+    public void Certificate_is_renewed_after_a_third_of_its_life_or_when_the_clock_went_back(int days, bool isDue) =>
+        Assert.Equal(isDue, RenewalRules.IsDue(Issue(Now), Order, FactsOf(Old), Now.AddDays(days)));
+
+    [Fact]
+    public void Certificate_is_renewed_for_another_issuer_name_or_lifetime()
+    {
+        Assert.True(RenewalRules.IsDue(Issue(Now), Order, FactsOf(New), Now));
+        Assert.True(RenewalRules.IsDue(Issue(Now), Order with { Names = ["other"] }, FactsOf(Old), Now));
+        Assert.True(RenewalRules.IsDue(Issue(Now), Order with { Lifetime = TimeSpan.FromDays(1) }, FactsOf(Old), Now));
+        Assert.Null(CertificateIssuer.Read(Old.Certificate, New.Key));
+    }
+
+    [Fact]
+    public void Certificate_ends_with_its_CA_and_is_then_not_renewed_again()
+    {
+        DateTimeOffset late = FactsOf(Old).End.AddDays(-1);
+        Assert.Equal(FactsOf(Old).End, Issue(late).End);
+        Assert.False(RenewalRules.IsDue(Issue(late), Order, FactsOf(Old), late));
+    }
+
+    [Fact]
+    public void Members_one_step_apart_trust_each_other_while_the_CA_is_replaced()
+    {
+        TlsState before = First;
+        for (TlsState? next = First.BeginRotation(New); next is not null; (before, next) = (next, next.ContinueRotation()))
+        {
+            Assert.Contains(next.Signer.Certificate, before.Roots());
+            Assert.Contains(before.Signer.Certificate, next.Roots());
+            Assert.True(next.MayReplace(before) && next.MayReplace(next.WithoutKeys()) && !before.MayReplace(next));
+        }
+
+        Assert.Equal(New.Certificate, before.Roots());
+    }
+
+    [Fact]
+    public void No_mode_is_skipped_and_a_concurrent_change_is_refused()
+    {
+        TlsState next = First.Towards(TlsMode.Required)!;
+        Assert.Equal(TlsMode.Verified, next.Mode);
+        Assert.False(First.BeginRotation(New)!.MayReplace(next));
+    }
+
+    private static CertificateFacts FactsOf(TlsAuthority authority) => CertificateIssuer.Read(authority.Certificate, authority.Key)!;
+
+    private static CertificateFacts Issue(DateTimeOffset time) => CertificateIssuer.Read(CertificateIssuer.Issue(Old, Order, time), null)!;
+}
