@@ -79,6 +79,7 @@ public static class AgentSettings
             PostUpgrade = NodeConfigurationReader.Text(effective.Document, "post_upgrade"),
         };
         if (dynamic.Backup.Repository is { } name) settings = new BackupRepository(name, node.Raft.DataDirectory, node.Scope).AddTo(settings);
+        settings = node.Tls?.Apply(settings, dynamic.IsStandbyCluster) ?? settings;
         return local.Upgrade.AwaitedHook is { } change ? WithoutArchive(settings, change.To) : settings;
     }
 
