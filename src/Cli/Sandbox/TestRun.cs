@@ -29,7 +29,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             // Ctrl-C also reaches the command, whose exit is then no failure.
             cancellation.ThrowIfCancellationRequested();
             if (options.LogDirectory is { } logs) cluster.SaveLogs(logs);
-            return result with { Duration = watch.Elapsed };
+            return result with { Duration = watch.Elapsed, CancelledCommits = cluster.Nodes.Sum(static node => node.CountCancelledCommits()) };
         }
         catch (Exception e) when (e is IOException or TimeoutException && options.LogDirectory is not null)
         {

@@ -89,7 +89,7 @@ internal sealed partial class CollectedLog
     }
 
     /// <summary>The files that are written now; those that say most of an error first.</summary>
-    private static List<(string Format, string Path)> Files(string dataDir)
+    internal static List<(string Format, string Path)> Files(string dataDir)
     {
         string[] lines = (DurableFile.ReadOrNull(Path.Combine(dataDir, "current_logfiles")) ?? "").Split('\n', StringSplitOptions.RemoveEmptyEntries);
         return [.. lines.Select(static line => line.Split(' ', 2)).Where(static parts => parts.Length == 2)

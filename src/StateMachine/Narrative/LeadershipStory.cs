@@ -106,7 +106,11 @@ public sealed record StoryPhases
 /// <param name="WinnerLsn">The end of the winner's WAL.</param>
 /// <param name="UnseenMs">Milliseconds before the vacancy in which the former primary may have written more than is known; 0 for none.</param>
 /// <param name="Sentence">In words.</param>
-public sealed record LossVerdict(LossKind Kind, long MissingBytes, Lsn LeaderLsn, Lsn WinnerLsn, long UnseenMs, string Sentence);
+public sealed record LossVerdict(LossKind Kind, long MissingBytes, Lsn LeaderLsn, Lsn WinnerLsn, long UnseenMs, string Sentence)
+{
+    /// <summary>Whether a commit can be missing for which a client saw success after cancelling the wait for a standby.</summary>
+    public bool CancelledCommitsAtRisk => Kind is not (LossKind.NotApplicable or LossKind.Nothing);
+}
 
 /// <summary>Kinds of <see cref="LossVerdict"/>.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<LossKind>))]
@@ -116,7 +120,7 @@ public enum LossKind
     NotApplicable,
     /// <summary>The former primary stopped cleanly and the winner had all of its WAL.</summary>
     Nothing,
-    /// <summary>The winner was synchronous: every commit that waited for the synchronous set is there.</summary>
+    /// <summary>The winner was synchronous: every commit that the synchronous set confirmed is there. A cancelled commit can be missing.</summary>
     NothingAcknowledged,
     /// <summary>Nothing is known to be missing; what was written after the last renewal may be.</summary>
     Possible,

@@ -28,6 +28,9 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
 /// <summary>What a change of leadership may have lost, as far as the log can tell: positions at renewals, a clean stop, the synchronous set.</summary>
 internal static class StoryLoss
 {
+    private const string Unconfirmed = "A commit can be missing although its client saw success, if the wait for the standby was cancelled "
+        + "or if synchronous_commit was off or local.";
+
     /// <summary>The verdict.</summary>
     /// <param name="loss">How the last primary was lost.</param>
     /// <param name="elected">The election.</param>
@@ -75,8 +78,8 @@ internal static class StoryLoss
         {
             (bool areEnough, string answers) = Answers(set.Quorum, counted, elected);
             return new(areEnough ? LossKind.NothingAcknowledged : LossKind.Possible, missing, opening.LastLeaderLsn, had, unseen, areEnough
-                ? $"No synchronous commit was lost: {elected.Winner} had every commit that waited for the synchronous standbys "
-                    + $"({Standbys(set)}).{answers}{Behind(missing, loss, had)}{Restarted(elected)}"
+                ? $"No confirmed commit was lost: {elected.Winner} had every commit that was confirmed by the synchronous standbys "
+                    + $"({Standbys(set)}).{answers}{Behind(missing, loss, had)} {Unconfirmed}{Restarted(elected)}"
                 : $"Possible data loss: commits that only other standbys confirmed may be missing. "
                     + $"{elected.Winner} was elected with WAL up to {had}, without enough confirmations.{answers}");
         }
@@ -112,7 +115,7 @@ internal static class StoryLoss
 
     /// <summary>
     /// Adds what members found in the WAL that they gave up. Discarded commits turn a possible loss into a known one, and disprove that nothing was lost. In
-    /// synchronous mode they are commits that had not been acknowledged yet.
+    /// synchronous mode they are commits that no standby had confirmed.
     /// </summary>
     public static LossVerdict With(LossVerdict verdict, IReadOnlyList<WalDiscarded> discarded)
     {
@@ -156,7 +159,6 @@ internal static class StoryLoss
 
     private static string Behind(long missing, PrimaryLoss loss, Lsn had) => missing > 0
         ? $" {missing} bytes {(loss.HasWritten ? $"that {loss.Opening.FormerHolder} wrote" : "of the cluster's WAL")} up to {loss.Opening.LastLeaderLsn} "
-            + $"are missing on the new leader, whose WAL ended at {had}. "
-            + "Clients received no acknowledgement for commits in this range, except for commits that did not wait for a standby."
+            + $"are missing on the new leader, whose WAL ended at {had}."
         : "";
 }

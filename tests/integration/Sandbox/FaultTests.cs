@@ -38,6 +38,31 @@ public sealed class FaultTests : IDisposable
     }
 
     [Fact]
+    public async Task Cancelled_commit_succeeds_and_is_reported()
+    {
+        File.WriteAllText(Path.Combine(project.Root, "strict.yml"), "{ttl: 30, synchronous_mode: true, synchronous_mode_strict: true}");
+        File.WriteAllText(Path.Combine(project.Root, "app.sh"), """
+            set -e
+            sql() { psql -XqAt -c "$1"; }
+            standbys() {
+              for port in $(echo "$PGPORT" | tr , ' '); do
+                psql -XqAt -h 127.0.0.1 -p "$port" -d target_session_attrs=any -c "SELECT $1 WHERE pg_is_in_recovery()"
+              done
+            }
+            standbys 'pg_wal_replay_pause()'
+            PGAPPNAME=app PGOPTIONS='-c synchronous_commit=remote_apply' psql -Xqc 'CREATE TABLE t ()' &
+            until sql "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE application_name = 'app' AND wait_event = 'SyncRep'" | grep t
+            do sleep 0.1; done
+            wait $!
+            standbys 'pg_wal_replay_resume()'
+            """);
+        BackgroundProgram sandbox = project.Start("patroni-raft sandbox --config strict.yml --faults 0 --once --json report.json -- sh app.sh");
+        await sandbox.EndsWithAsync(0);
+        Assert.Equal(1, (int?)project.Report["runs"]![0]!["cancelled_commits"]);
+        Assert.Contains("canceling wait", await sandbox.LineAsync("Warning: PostgreSQL logged"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Lost_site_and_cut_link_lose_no_commit()
     {
         File.WriteAllText(Path.Combine(project.Root, "sites.yml"),

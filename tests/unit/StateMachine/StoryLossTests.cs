@@ -49,7 +49,8 @@ public sealed class StoryLossTests
         cluster.Accept(cluster.Stand("c", 900));
         cluster.Accept(cluster.Stand("b", 1000));
         Assert.Equal(LossKind.NothingAcknowledged, Loss(cluster).Kind);
-        Assert.EndsWith("1 of a, c to confirm having no newer WAL. Confirmed by: c (WAL up to 0/384).", Loss(cluster).Sentence);
+        Assert.True(Loss(cluster).CancelledCommitsAtRisk);
+        Assert.Contains("1 of a, c to confirm having no newer WAL. Confirmed by: c (WAL up to 0/384).", Loss(cluster).Sentence);
     }
 
     [Fact]

@@ -84,6 +84,8 @@ internal sealed class SandboxNode(string name, SandboxDirectory directory, Relay
 
     public void Crash() => directory.Crash(name);
 
+    public int CountCancelledCommits() => directory.Account.Act(() => CancelledCommits.Count(directory.DataOf(name), PostgresLog)) ?? 0;
+
     public string LogTail() =>
         $"--- {name}\n{string.Join('\n', directory.Account.Act(() => DurableFile.Tail(AgentLog, 8192)).TrimEnd().Split('\n').TakeLast(8))}";
 

@@ -5,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json.Nodes;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.Cli.Sandbox.Faults;
+using Patroni.Raft.Postgres.Processes;
 
 namespace Patroni.Raft.Cli.Sandbox.Reports;
 
@@ -15,6 +16,8 @@ internal static class ReportFormats
     {
         var text = new StringBuilder();
         if (report.Runs.Any(static run => run.Faults.Count > 0)) text.AppendLine(Table(report.Runs.Select(static (run, i) => (i + 1, run))));
+        if (report.Runs.Sum(static run => run.CancelledCommits) is > 0 and var cancelled)
+            text.AppendLine($"Warning: PostgreSQL logged \"{CancelledCommits.Warning}\" for {cancelled} of your commits: {CancelledCommits.Advice}.");
         if (report.Failure is { } failure)
         {
             text.AppendLine($"Run {report.Runs.Count} failed: {failure.Message}").AppendLine(Reproduction(report));
@@ -42,6 +45,7 @@ internal static class ReportFormats
             ["schedule"] = Schedule.Format(run.Schedule),
             ["seconds"] = Math.Round(run.Duration.TotalSeconds, 2),
             ["commits"] = run.Commits,
+            ["cancelled_commits"] = run.CancelledCommits,
             ["failure"] = run.Failure is { } failure ? new JsonObject { ["code"] = failure.Code, ["message"] = failure.Message } : null,
             ["faults"] = new JsonArray([.. run.Faults.Select(static fault => new JsonObject
             {
@@ -69,6 +73,7 @@ internal static class ReportFormats
                 if (value is not null) xml.AppendLine($"        <property name=\"{name}\" value=\"{value}\"/>");
             }
             Property("seed", run.Seed);
+            if (run.CancelledCommits > 0) Property("cancelled_commits", run.CancelledCommits);
             Property("schedule", Schedule.Format(run.Schedule));
             foreach ((int number, FaultResult fault) in run.Faults.Index())
             {

@@ -30,7 +30,11 @@ internal sealed record FaultResult(Fault Fault, string Node, string? PrimaryAfte
 /// <param name="Duration">Including the bootstrap.</param>
 /// <param name="Failure">Null if the run passed.</param>
 internal sealed record RunResult(
-    long? Seed, IReadOnlyList<Fault> Schedule, IReadOnlyList<FaultResult> Faults, long Commits, TimeSpan Duration, Failure? Failure);
+    long? Seed, IReadOnlyList<Fault> Schedule, IReadOnlyList<FaultResult> Faults, long Commits, TimeSpan Duration, Failure? Failure)
+{
+    /// <summary>The commits of the user's command whose wait for a synchronous standby was cancelled.</summary>
+    public int CancelledCommits { get; init; }
+}
 
 /// <summary>The result of the <c>sandbox</c> command.</summary>
 /// <param name="Runs">The finished runs. Only the last one can have failed.</param>
