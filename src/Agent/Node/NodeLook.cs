@@ -26,6 +26,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private const string ArchiveNote = "WAL is not being archived, because archive_command fails or hangs; pg_wal grows "
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
+    private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
     private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
 
@@ -119,6 +120,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 LookedMs = seen.BeganMs,
                 PortProbe = parts.Ports.Latest,
                 Sender = seen.Sender,
+                Collations = collations.Look(seen, state, isBusy: underWay is not null || isOutdated, now),
                 RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
             },
             Bootstrap = new()

@@ -1,6 +1,8 @@
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Cli.Verbs;
 
@@ -24,6 +26,7 @@ internal static class SwitchoverCheck
         if (fit.Count == 0) refusals.Add(candidate is null ? "no member can take over" : $"{candidate} cannot take over");
         List<string> notes = [.. unfit, .. status is not null ? Work(name, status.Raft ?? new()) : [$"{name} did not report its status"]];
         if (view.Document.ScheduledSwitchover is { } planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
+        notes.AddRange(CollationWarnings(view, fit.Select(static one => one.Name)));
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
         if (status is not null && ClusterView.Api(leader) is { } primary)
@@ -35,6 +38,12 @@ internal static class SwitchoverCheck
         foreach (var refusal in refusals) terminal.Output.WriteLine($"no    {refusal}");
         return refusals.Count == 0 ? 0 : 1;
     }
+
+    /// <summary>One warning for each candidate with a collation mismatch.</summary>
+    public static IEnumerable<string> CollationWarnings(ClusterView view, IEnumerable<string> candidates) =>
+        from member in view.Members
+        where candidates.Contains(member.Name) && ClusterView.Problems(member).Any(static problem => problem.Code == ProblemCodes.Collation)
+        select CollationRules.Warning(member.Name);
 
     private static (List<(string Name, long Behind)> Fit, List<string> Unfit) Candidates(
         ClusterView view, ExplainResponse told, string? candidate, string? site)

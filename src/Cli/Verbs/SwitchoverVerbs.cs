@@ -114,7 +114,7 @@ internal static class SwitchoverVerbs
         }
 
         await TellArchiveAsync(cluster, view, terminal, cancellation);
-        await TellLostFeedsAsync(cluster, wish, view, terminal, cancellation);
+        await WarnOfCandidatesAsync(cluster, wish, view, terminal, cancellation);
         Confirm(wish, view, at, terminal);
         return await SendAsync(cluster, wish, view, at, terminal, cancellation);
     }
@@ -257,14 +257,15 @@ internal static class SwitchoverVerbs
         }
     }
 
-    /// <summary>A consumer of changes that finds no slot on the new primary misses what is written until somebody makes one.</summary>
-    private static async Task TellLostFeedsAsync(ClusterClient cluster, Wish wish, ClusterView view, Terminal terminal, CancellationToken cancellation)
+    /// <summary>Warns of other collations and of missing logical slots. There is no extra question, because scripts answer the questions in order.</summary>
+    private static async Task WarnOfCandidatesAsync(ClusterClient cluster, Wish wish, ClusterView view, Terminal terminal, CancellationToken cancellation)
     {
-        if (view.Leader is not { } leader) return;
         List<string> candidates = wish.Candidate is { Length: > 0 } candidate
             ? [candidate]
-            : [.. view.Members.Where(m => m != leader && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
+            : [.. view.Members.Where(m => m != view.Leader && !ClusterView.NoFailover(m) && (wish.Site is null || m.Site == wish.Site))
                 .Select(ClusterView.Name)];
+        foreach (string warning in SwitchoverCheck.CollationWarnings(view, candidates)) terminal.Error.WriteLine($"Warning: {warning}.");
+        if (view.Leader is not { } leader) return;
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         foreach (var sentence in SlotSurvey.LostFeeds(slots, leader.Name, candidates))
         {

@@ -25,6 +25,7 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
         (static (order, one) => -order.ReplayClass(one), static (_, _) => Why.ReplayBehind.Of()),
         (static (order, one) => order.IsInLeadersSite(one) ? 1 : 0, static (_, _) => Why.OtherSite.Of()),
         (static (_, one) => one.FailoverPriority, static (best, other) => Why.PriorityBelowWinner.Of(other.FailoverPriority, best.FailoverPriority)),
+        (static (order, one) => order.HasOtherCollations(one) ? 0 : 1, static (_, _) => Why.OtherCollations.Of()),
     ];
 
     private bool PutsSlotsFirst => isPlanned || state.Settings.RequiresLogicalSlots;
@@ -45,6 +46,8 @@ internal sealed class CandidateOrder(ClusterState state, NodeName? leader, bool 
         Has(FeatureLevels.ReplayLevel) && one.ReplayLsn.IsValid ? 64 - long.LeadingZeroCount(Lsn.Lag(one.ReplayLsn, one.EndOfWal) / UsualReplayBytes) : 0;
 
     private bool LacksCarrier(Stand one) => Has(FeatureLevels.CrossSiteLevel) && Fitness.LacksCarrier(state, one.Node);
+
+    private bool HasOtherCollations(Stand one) => Has(FeatureLevels.CollationLevel) && CollationRules.HasMismatch(state, one.Node);
 
     private bool IsInLeadersSite(Stand one) =>
         Has(FeatureLevels.SitesLevel) && leader is { } name && TagsOf(name).Site is { } site && TagsOf(one.Node).Site == site;

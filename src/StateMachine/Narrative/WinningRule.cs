@@ -34,6 +34,8 @@ public sealed record WinningRule(string Rule, string Sentence)
             return new("election.by-priority",
                 $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and a higher failover_priority "
                     + $"({best.FailoverPriority} against {next.FailoverPriority})");
+        if (Matches(next.Why, Why.OtherCollations.Of()))
+            return new("election.by-collations", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}), which had a collation mismatch");
         return new("election.by-name",
             $"{winner} tied with {next.Node} on WAL ({best.EndOfWal}) and failover_priority ({best.FailoverPriority}), and its name sorts first");
     }

@@ -34,10 +34,12 @@ internal static class NodeReport
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
             [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
-                UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world)]);
+                UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
+                CollationRules.Problem(world.State, world.Self, world.Postgres.Collations)]);
         return PlannedStops.Announce(world.Report, world, known) with
         {
             UsesArchive = RestoreCommandRules.UsesArchive(world),
+            LibcVersion = CollationRules.LibcVersion(world.State, world.Self, world.Postgres.Collations),
             Host = place.Host,
             Port = place.Port,
             Incarnation = data?.Incarnation ?? default,

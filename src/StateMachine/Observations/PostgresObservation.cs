@@ -1,3 +1,5 @@
+using Patroni.Raft.StateMachine.Members;
+
 namespace Patroni.Raft.StateMachine.Observations;
 
 /// <summary>Details of the last look at PostgreSQL.</summary>
@@ -26,6 +28,8 @@ public sealed record PostgresObservation
     public ArchiveProbe? TimelineProbe { get; init; }
     /// <summary>The latest probe for the next WAL segment, or null.</summary>
     public ArchiveProbe? SegmentProbe { get; init; }
+    /// <summary>The result of the collation check; null before the first one.</summary>
+    public CollationFacts? Collations { get; init; }
     /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
     public SenderAddress? Sender { get; init; }
     /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>

@@ -64,8 +64,16 @@ public sealed record AutomaticSwitchover(string Kind, NodeName Candidate, long S
     }
 
     private static TakeoverAssessment Candidates(ClusterState state, string? site) =>
-        new([.. SwitchoverPlanner.Assess(state).Only(null, site).Verdicts.Select(one => !Fitness.LacksCarrier(state, one.Member.Name) ? one
-            : one with { Obstacles = [new(ProblemCodes.NoCarrier, "the interface for the virtual IP has no carrier", ObstacleKind.Lasting)] })]);
+        new([.. SwitchoverPlanner.Assess(state).Only(null, site).Verdicts.Select(one =>
+            ObstacleOf(state, one.Member.Name, isReturn: site is not null) is { } obstacle ? one with { Obstacles = [obstacle] } : one)]);
+
+    /// <summary>A return can wait for the operator's consent to other collations. A move of the virtual IP ends an outage, and cannot wait.</summary>
+    private static TakeoverObstacle? ObstacleOf(ClusterState state, NodeName node, bool isReturn) =>
+        Fitness.LacksCarrier(state, node) ? new(ProblemCodes.NoCarrier, "the interface for the virtual IP has no carrier", ObstacleKind.Lasting)
+        : isReturn && CollationRules.HasMismatch(state, node)
+            ? new(ProblemCodes.Collation, $"it has a collation mismatch; to accept that, run 'patroni-raft switchover --make-synchronous --candidate {node}'",
+                ObstacleKind.Lasting)
+        : null;
 
     private static int Recent(ClusterState state, string kind, long sinceUnixMs) =>
         (state.Operations ?? []).Count(operation => operation.Kind == kind && operation.StartedUnixMs > sinceUnixMs);

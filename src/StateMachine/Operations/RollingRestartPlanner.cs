@@ -192,6 +192,11 @@ internal sealed class RollingRestartPlanner() : OperationPlanner<RollingRestartP
             string cause = order.Lowered.IsEmpty ? "no replica can take over" : $"{string.Join(", ", order.Lowered)} must be lowered on the leader first";
             yield return $"{order.Leader.Name} restarts without a switchover, because {cause}. Writes fail or wait until it has restarted";
         }
+        else if (restarts.Contains(order.Leader))
+        {
+            foreach (Member member in order.Members.Where(member => member.Name != state.Leader && CollationRules.HasMismatch(state, member.Name)))
+                yield return CollationRules.Warning(member.Name.Value);
+        }
         foreach (Member member in restarts.Distinct().Where(order.IsIrreplaceable))
             yield return $"commits have fewer synchronous standbys than synchronous_node_count while {member.Name} restarts";
         foreach (Member member in state.Members.Values.Except(order.Members))

@@ -70,7 +70,10 @@ internal sealed class SwitchoverPlanner(string kind) : OperationPlanner<Switchov
         if (choice.Verdicts.IsEmpty && parameters.Site is { } site) return NotReady(NoReplicaIn(state, site));
         if ((choice.Best() ?? choice.Best(ObstacleKind.Lag)) is not { } candidate) return NotReady(choice.Refusal);
         string prepare = $"Wait until {candidate} has caught up{(state.Sync.Leader is null ? "" : ", and make it a synchronous standby")}";
-        return new OperationPlan.Ready(new(CatchUp, StepMs) { Node = candidate }, [prepare, $"Switch over from {state.Leader} to {candidate}"]);
+        return new OperationPlan.Ready(new(CatchUp, StepMs) { Node = candidate }, [prepare, $"Switch over from {state.Leader} to {candidate}"])
+        {
+            Warnings = CollationRules.HasMismatch(state, candidate) ? [CollationRules.Warning(candidate.Value)] : [],
+        };
     }
 
     protected override OperationMove Next(Operation operation, SwitchoverParameters parameters, PlanInput input)

@@ -166,6 +166,11 @@ public sealed record MemberReport
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool UsesArchive { get; init; }
+    /// <summary>
+    /// The version of glibc, if a database sorts by it and PostgreSQL is too old to record it (before 15). Never set below feature level 8.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? LibcVersion { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

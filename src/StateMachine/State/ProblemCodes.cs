@@ -19,6 +19,8 @@ public static class ProblemCodes
     public const string Archiving = "archive.failing";
     /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
     public const string Certificate = "certificate.trouble";
+    /// <summary>The member's glibc or ICU has another version than the indexes were built with.</summary>
+    public const string Collation = "collation.mismatch";
     /// <summary>A program that the agent runs, or a stop of PostgreSQL, makes no progress.</summary>
     public const string CommandStalled = "command.stalled";
     /// <summary>Commits wait for a synchronous standby in strict mode.</summary>

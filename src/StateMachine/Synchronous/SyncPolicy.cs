@@ -92,6 +92,7 @@ public static class SyncPolicy
             if (order == 0) order = left.Doubt.CompareTo(right.Doubt);
             if (order == 0 && settings.RequiresLogicalSlots) order = left.Tags.HasUnreadyFeeds.CompareTo(right.Tags.HasUnreadyFeeds);
             if (order == 0) order = right.Tags.SyncPriority.CompareTo(left.Tags.SyncPriority);
+            if (order == 0) order = CollationRules.HasMismatch(state, left.Member.Name).CompareTo(CollationRules.HasMismatch(state, right.Member.Name));
             if (order == 0) order = right.IsMember.CompareTo(left.IsMember);
             if (order == 0) order = named.Standbys.Contains(right.Member.Name).CompareTo(named.Standbys.Contains(left.Member.Name));
             if (order == 0) order = right.Position.CompareTo(left.Position);

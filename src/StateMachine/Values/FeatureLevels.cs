@@ -80,6 +80,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which an election considers the WAL that is left to replay, and the WAL of members that cannot be elected.</summary>
     public const int ReplayLevel = 8;
 
+    /// <summary>The feature level from which members report their glibc version, and an election prefers matching collations.</summary>
+    public const int CollationLevel = 8;
+
     /// <summary>The feature level from which a member without the last promotion can be elected, and a restore by hand waits for the operator.</summary>
     public const int WayOutLevel = 8;
 

@@ -140,6 +140,17 @@ public sealed class CrossSiteTests
     }
 
     [Fact]
+    public void Collation_mismatch_prevents_the_return_but_not_the_move_of_the_virtual_IP()
+    {
+        TestCluster cluster = Cluster("""{"preferred_site":"b"}""", "b1");
+        Assert.NotNull(Wanted(cluster));
+        CollationRulesTests.Report(cluster, "b1", ProblemCodes.Collation);
+        Assert.Null(Wanted(cluster));
+        CollationRulesTests.Report(cluster, "a", ProblemCodes.NoCarrier);
+        Assert.Equal(SwitchoverParameters.VipMove, Wanted(cluster)?.Kind);
+    }
+
+    [Fact]
     public void Virtual_IP_moves_only_to_a_member_with_a_carrier()
     {
         TestCluster cluster = Cluster("{}", "a2", "b1");

@@ -46,6 +46,16 @@ public sealed class SyncPolicyTests
     }
 
     [Fact]
+    public void Standby_with_a_collation_mismatch_is_synchronous_only_without_another()
+    {
+        TestCluster cluster = Cluster("""{"synchronous_mode":true}""");
+        cluster.Accept(cluster.Sync(0, "b"));
+        CollationRulesTests.Report(cluster, "b", ProblemCodes.Collation);
+        Assert.Equal("c", Chosen(cluster, Row("b"), Row("c")));
+        Assert.Equal("b", Chosen(cluster, Row("b")));
+    }
+
+    [Fact]
     public void Standbys_whose_names_differ_only_in_case_are_not_chosen_even_if_only_one_is_connected()
     {
         const string quorum = """{"synchronous_mode":"quorum"}""";

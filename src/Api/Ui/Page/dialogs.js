@@ -70,6 +70,10 @@ const chosen = () => dialog.querySelector('input[name=candidate]:checked')?.valu
 /** What the primary has to finish, or leaves behind: asked when the dialog opens, and added when it answers. */
 function workOf(name) {
   const list = el('ul');
+  for (const other of seen.cluster.members) {
+    const mismatch = other.name !== name && other.raft?.problems?.find(problem => problem.code === 'collation.mismatch');
+    if (mismatch) list.append(el('li.note', null, `Before you promote ${other.name}: ${mismatch.message}.`));
+  }
   const one = seen.cluster.members.find(other => other.name === name);
   read('patroni', { base: baseOf(one), patience: 5000 }).then(({ raft }) => {
     const open = raft.transactions ?? {}, sync = raft.sync ?? {};

@@ -1,0 +1,107 @@
+using Npgsql;
+using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Members;
+
+namespace Patroni.Raft.Postgres.Inventory;
+
+/// <summary>
+/// Reads the versions of the collations in use. One query covers the default collations of all databases. Other
+/// collations need a login to each database, so a round visits a bounded number of databases. Not thread-safe.
+/// </summary>
+public sealed class CollationScanner
+{
+    /// <summary>The most databases that one round visits for the first time.</summary>
+    internal const int FirstVisits = 50;
+    private const int RepeatedVisits = 5;
+
+    // pg_depend omits built-in collations such as "unicode", and pg_index omits collations inside expressions.
+    private const string UsedSql = """
+        SELECT collname::text, collversion, pg_collation_actual_version(oid) FROM pg_collation
+        WHERE collversion IS NOT NULL AND collprovider <> 'd' AND oid IN (
+          SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass AND deptype = 'n'
+          UNION SELECT unnest(indcollation::oid[]) FROM pg_index UNION SELECT unnest(partcollation::oid[]) FROM pg_partitioned_table)
+        ORDER BY 1
+        """;
+
+    private const string LibcSql = """
+        SELECT (SELECT pg_collation_actual_version(oid) FROM pg_collation WHERE collprovider = 'c' AND collversion IS NOT NULL LIMIT 1)
+        FROM pg_database WHERE datallowconn AND datcollate !~* '^(C|C\..*|POSIX)$' LIMIT 1
+        """;
+
+    // CREATE, ALTER and DROP DATABASE wait 5 s for other sessions to end, so a visit must be shorter.
+    private static readonly TimeSpan StatementLimit = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan VisitPause = TimeSpan.FromMilliseconds(50), AnswerLimit = TimeSpan.FromSeconds(10);
+    private Dictionary<string, Visit> visits = [];
+    private long round, firstRound = 1;
+
+    private sealed record Visit(long Round, CollationVersion[] Used);
+
+    /// <summary>Whether every database has had its turn since the last <see cref="Restart"/>.</summary>
+    public bool IsComplete { get; private set; }
+
+    /// <summary>Visits all databases again. The result of each database stays until its next visit.</summary>
+    public void Restart() => (firstRound, IsComplete) = (round + 1, false);
+
+    /// <summary>Runs one round. Returns null if the server cannot be queried.</summary>
+    public async Task<CollationFacts?> ScanAsync(PostgresSettings settings, int majorVersion, CancellationToken cancellation)
+    {
+        if (await QueryAsync(settings, DatabasesSql(majorVersion), cancellation) is not { } databases) return null;
+        if ((majorVersion >= 15 ? [] : await QueryAsync(settings, LibcSql, cancellation)) is not { } libc) return null;
+        round++;
+        visits = databases.Select(static row => row[0]).Distinct().ToDictionary(static name => name, name => visits.GetValueOrDefault(name) ?? new(0, []));
+        foreach (string name in Choose(databases.Where(static row => row[3] == "true").Select(static row => row[0])))
+        {
+            await Task.Delay(VisitPause, cancellation);
+            List<string[]>? used = await QueryAsync(settings with { Database = name }, UsedSql, cancellation);
+            visits[name] = new(round, used is null ? visits[name].Used : [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]))]);
+        }
+        IEnumerable<CollationVersion> all = databases.SelectMany(row => visits[row[0]].Used.Prepend(new(row[0], "default", row[1], row[2])));
+        return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libc switch
+        {
+            [] => null,
+            [[{ Length: > 0 } version]] => version,
+            _ => await ReadHostLibcAsync(cancellation),
+        });
+    }
+
+    /// <summary>A refresh or a new index changes the result without a restart, so the oldest visits are repeated.</summary>
+    private string[] Choose(IEnumerable<string> databases)
+    {
+        string[] byAge = [.. databases.OrderBy(name => visits[name].Round)];
+        string[] unvisited = [.. byAge.Where(name => visits[name].Round < firstRound)];
+        IsComplete = unvisited.Length <= FirstVisits;
+        return [.. unvisited.Take(FirstVisits).Union(byAge.Take(1)).Union(byAge.Where(name => visits[name].Used.Length > 0).Take(RepeatedVisits))];
+    }
+
+    // A session in a template delays CREATE DATABASE. A login that waits for a locked catalog would outlive its timeout.
+    private static string DatabasesSql(int majorVersion) => $"""
+        SELECT {CatalogNames.Bytes("datname::text")},
+          {(majorVersion >= 15 ? "datcollversion, pg_database_collation_actual_version(oid)" : "'', ''")},
+          (NOT datistemplate AND oid NOT IN (SELECT database FROM pg_locks WHERE relation < 16384 AND mode = 'AccessExclusiveLock'))::text
+        FROM pg_database WHERE datallowconn AND datconnlimit <> -2 ORDER BY datname
+        """;
+
+    /// <summary>For a catalog without a libc collation, because the locale was installed after initdb.</summary>
+    private static async Task<string?> ReadHostLibcAsync(CancellationToken cancellation) =>
+        await HostProgram.RunAsync("getconf", ["GNU_LIBC_VERSION"], AnswerLimit, cancellation) is { IsSuccess: true } result
+            ? result.Output.Trim().Split(' ')[^1]
+            : null;
+
+    private static async Task<List<string[]>?> QueryAsync(PostgresSettings settings, string sql, CancellationToken cancellation)
+    {
+        try
+        {
+            await using LocalServer server = LocalServer.Of(settings, StatementLimit);
+            await using NpgsqlConnection connection = await server.OpenAsync(cancellation);
+            using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            limit.CancelAfter(AnswerLimit);
+            return await InventoryReader.RowsAsync(connection, sql, limit.Token);
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            // The database was dropped, the server stops, or pg_hba.conf keeps the agent out. A later round tries again.
+            return null;
+        }
+    }
+}
