@@ -14,10 +14,6 @@ public static class NodeChecklist
     /// <summary>Checks the agent's machine and configuration. Reads the disks, so it can block.</summary>
     public static IEnumerable<Finding> OfMachine(NodeConfiguration node)
     {
-        bool isSupervised = new[] { "INVOCATION_ID", "NOTIFY_SOCKET", "KUBERNETES_SERVICE_HOST", "SUPERVISOR_ENABLED" }
-            .Any(static name => Environment.GetEnvironmentVariable(name) is not null);
-        yield return Of("service", "a service manager runs the agent", Warning,
-            isSupervised ? null : "systemd did not start the agent; make sure that something restarts it after a crash and after a reboot");
         if (node.Notices.IsEmpty) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
         foreach (string notice in node.Notices) yield return new("configuration", Warning, notice);
         if (File.Exists(node.Source))
@@ -44,18 +40,23 @@ public static class NodeChecklist
 
         yield return Of("durability", "fsync and full_page_writes are on", Failed,
             IsOn("fsync") && IsOn("full_page_writes") ? null : "fsync or full_page_writes is off, so a crash can corrupt the data; turn both on");
-        yield return Of("checksums", "data checksums are on", Warning, IsOn("data_checksums") ? null
+        yield return Of("checksums", "data checksums are on, and no page has failed them", Warning, server.DamagedDatabases is [_, ..] damaged
+            ? $"pages of {string.Join(", ", damaged)} have failed their checksums; check the disk, and re-clone this member with 'patroni-raft reinit' "
+                + "(switch over first if it is the leader)"
+            : IsOn("data_checksums") ? null
             : IsOn("wal_log_hints") ? "data checksums are off, so corruption can go unnoticed; see pg_checksums"
             : "data checksums and wal_log_hints are off, so pg_rewind cannot work; turn wal_log_hints on and restart");
         yield return Of("backups", "WAL archiving is on", Warning,
             IsOn("archive_mode") ? null : "WAL archiving is off, and replicas are no backup; see docs/backup.md");
         yield return Of("postgres-authentication", "pg_hba.conf has no weak rule, and no password is stored as MD5", Warning,
             server.WeakRules.Count > 0 ? $"pg_hba.conf admits other hosts with trust or a clear text password in line {string.Join(", ", server.WeakRules)}"
+            : server.InvalidRules is [_, ..] invalid
+                ? $"PostgreSQL cannot load pg_hba.conf, so older rules are in force and a restart would fail; correct line {string.Join(", ", invalid)}"
             : server.Md5Roles > 0 ? $"{server.Md5Roles} roles have MD5 passwords; set them again with password_encryption = scram-sha-256"
             : null);
     }
 
-    private static Finding OfStorage(string directory)
+    internal static Finding OfStorage(string directory)
     {
         try
         {

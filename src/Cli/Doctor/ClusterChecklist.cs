@@ -1,9 +1,12 @@
+using System.Net;
+using System.Net.Sockets;
 using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
 using static Patroni.Raft.Agent.Setup.Finding;
 
 namespace Patroni.Raft.Cli.Doctor;
@@ -11,7 +14,8 @@ namespace Patroni.Raft.Cli.Doctor;
 /// <summary>The items of the production checklist that concern the cluster as a whole.</summary>
 internal static class ClusterChecklist
 {
-    public static IEnumerable<Finding> Run(ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings, WarningInfo? noCandidate)
+    public static IEnumerable<Finding> Run(
+        ClusterView view, IReadOnlyList<NodeAddresses> nodes, DynamicConfiguration settings, WarningInfo? noCandidate, IReadOnlyList<Finding> inspected)
     {
         yield return Of("leader", $"{view.Leader?.Name} is the leader", Failed,
             view.HasNoQuorum ? "the Raft group has no quorum; run 'patroni-raft raft status'"
@@ -19,7 +23,8 @@ internal static class ClusterChecklist
             : null);
         foreach (ClusterMember member in view.All)
         {
-            string problems = string.Join("; ", ClusterView.Problems(member).Select(static problem => $"{problem.Message} [{problem.Code}]"));
+            string problems = string.Join("; ", ClusterView.Problems(member).Where(static problem => problem.Code != ProblemCodes.Collation)
+                .Select(static problem => $"{problem.Message} [{problem.Code}]"));
             bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
             bool isReserve = ClusterView.Problems(member).Any(static problem => problem.Code == "upgrade.reserve");
             string status = serves || isReserve || member.Raft is { Maintenance: not null } or { Fence: not null } or { Job: not null } ? Warning : Failed;
@@ -27,17 +32,18 @@ internal static class ClusterChecklist
                 : serves ? null
                 : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'";
             yield return Of("health", "PostgreSQL serves in its role", status, problem) with { Node = member.Name };
+            string? mismatch = ClusterView.Problems(member).FirstOrDefault(static problem => problem.Code == ProblemCodes.Collation)?.Describe();
+            yield return Of("collations", "the agent has found no collation with another version", Warning, mismatch) with { Node = member.Name };
         }
 
         IReadOnlyList<WarningInfo> warnings = view.Document.Raft?.Warnings ?? [];
         NodeAddresses[] voters = [.. nodes.Where(static node => node.Voter)];
+        string[] down = [.. voters.Select(static voter => voter.Name)
+            .Where(name => inspected.Any(finding => finding is { Check: "agent", Status: Failed } && finding.Node == name))];
         yield return Of("fault-tolerance", VoterArithmetic.Describe(voters.Length), Warning,
             warnings.FirstOrDefault(static warning => warning.Code == FaultTolerance.Code)?.Message
+            ?? (down.Length > 0 ? $"only {voters.Length - down.Length} of {voters.Length} voters respond; see the check 'agent' for {string.Join(", ", down)}" : null)
             ?? (voters.Length % 2 == 0 ? $"{voters.Length} voters tolerate no more failures than {voters.Length - 1}; use an odd number" : null));
-        IGrouping<string, string>? crowded = voters.GroupBy(static node => node.RaftAddress[..node.RaftAddress.LastIndexOf(':')], static node => node.Name)
-            .FirstOrDefault(static host => host.Count() > 1);
-        yield return Of("placement", "each voter has its own address", Warning,
-            crowded is null ? null : $"{string.Join(", ", crowded)} share the host {crowded.Key}, and would fail together");
         Finding[] insecure =
         [
             .. from warning in warnings
@@ -54,10 +60,40 @@ internal static class ClusterChecklist
         yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
             turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
             turnedOff ?? (noCandidate is null ? null : $"{noCandidate.Message} [{noCandidate.Code}]"));
-        yield return Of("data-loss", "synchronous replication is on", Warning, settings.SynchronousMode != SynchronousMode.Off ? null
-            : "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md");
-        yield return Of("rejoining", "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null
+        // Agents of earlier versions do not test pg_rewind.
+        if (inspected.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
+        yield return Of(FailureChecklist.Rejoining, "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null
             : "use_pg_rewind is off in the dynamic configuration, so a diverged old primary cannot rejoin by itself");
+    }
+
+    /// <summary>Judges the leader's <c>pg_stat_replication</c> and <c>synchronous_commit</c>. The status is null if the leader does not answer.</summary>
+    public static Finding OfDataLoss(DynamicConfiguration settings, StatusResponse? leader)
+    {
+        if (settings.SynchronousMode != SynchronousMode.Off && leader?.Role == "standby_leader")
+            return new("data-loss", Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
+        SyncProgressInfo sync = leader?.Raft?.Sync ?? new();
+        int confirming = Math.Min(sync.Confirmed, leader?.Replication?.Count(static row => row is { State: "streaming", SyncState: "sync" or "quorum" }) ?? 0);
+        return Of("data-loss", "a synchronous standby confirms commits", Warning,
+            settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md"
+            : leader is null ? "not checked, because no leader responds; run 'patroni-raft explain'"
+            : confirming < settings.SynchronousNodeCount
+                ? $"only {confirming} of {settings.SynchronousNodeCount} required synchronous standbys confirm commits; "
+                    + "'patroni-raft list' shows the state and the tags of the replicas"
+            : sync.DegradedSince is not null ? "the synchronous standbys are connected, but stalled or no longer eligible; run 'patroni-raft list'"
+            : sync.NotWaiting is [_, ..] exempt
+                ? $"synchronous_commit is off or local for {string.Join("; ", exempt)}, so a failover can lose these commits; set it to on"
+            : null);
+    }
+
+    /// <summary>Compares the addresses to which the voters' host names resolve on this machine.</summary>
+    public static async Task<Finding> OfPlacementAsync(IEnumerable<NodeAddresses> nodes, CancellationToken cancellation)
+    {
+        (string Name, string[] Hosts)[] voters = await Task.WhenAll(nodes.Where(static node => node.Voter)
+            .Select(async node => (node.Name, await ResolveAsync(node.RaftAddress[..node.RaftAddress.LastIndexOf(':')], cancellation))));
+        IGrouping<string, string>? crowded = (from voter in voters from host in voter.Hosts.Distinct() group voter.Name by host)
+            .FirstOrDefault(static host => host.Count() > 1);
+        return Of("placement", "each voter has its own address", Warning,
+            crowded is null ? null : $"{string.Join(", ", crowded)} share the host {crowded.Key}, and would fail together; give each voter its own machine");
     }
 
     /// <summary>One finding for each site. A cluster in one site has none.</summary>
@@ -67,5 +103,18 @@ internal static class ClusterChecklist
         if (explained?.WithoutSite is { } unplaced)
             yield return new("site-loss", Warning, $"the answers assume that {string.Join(", ", unplaced)} would survive; set 'site' there");
         if (explained?.SiteReturn is { } wait) yield return new("preferred-site", Warning, wait);
+    }
+
+    private static async Task<string[]> ResolveAsync(string host, CancellationToken cancellation)
+    {
+        try
+        {
+            IPAddress[] addresses = await Dns.GetHostAddressesAsync(host, cancellation).WaitAsync(TimeSpan.FromSeconds(5), cancellation);
+            return [.. addresses.Select(static address => $"{(IPAddress.IsLoopback(address) ? IPAddress.Loopback : address)}")];
+        }
+        catch (Exception error) when (error is SocketException or TimeoutException or ArgumentException)
+        {
+            return [host];
+        }
     }
 }

@@ -32,7 +32,9 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
             List<Finding> inspected = await InspectAsync(client, members, cancellation);
             ExplainResponse? explained = await client.Api.TryReadAsync<ExplainResponse>(client.Api.Nodes[0], "/explain?limit=0", cancellation);
             return new(
-                [.. ClusterChecklist.Run(view, members, settings, explained?.Problem), .. ClusterChecklist.OfSites(explained),
+                [.. ClusterChecklist.Run(view, members, settings, explained?.Problem, inspected),
+                    ClusterChecklist.OfDataLoss(settings, await client.Cluster.StatusAsync(view.Leader, cancellation)),
+                    await ClusterChecklist.OfPlacementAsync(members, cancellation), .. ClusterChecklist.OfSites(explained),
                     .. inspected, .. await differences],
                 members);
         }

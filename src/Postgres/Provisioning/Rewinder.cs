@@ -167,8 +167,10 @@ public sealed partial class Rewinder(PostgresSettings settings, ILogger<Rewinder
             + "member must be re-cloned"
         : !settings.UsePgRewind ? "postgresql.use_pg_rewind is off"
         : !control.AllowsRewind ? "pg_rewind needs data checksums or wal_log_hints, and this cluster has neither"
-        : Libc.Access(settings.Binary("pg_rewind"), 1) != 0 ? $"{settings.Binary("pg_rewind")} is missing or not executable"
-        : null;
+        : WhyNoProgram(settings);
+
+    internal static string? WhyNoProgram(PostgresSettings instance) =>
+        Libc.Access(instance.Binary("pg_rewind"), 1) != 0 ? $"{instance.Binary("pg_rewind")} is missing or not executable" : null;
 
     /// <summary>Saves the discarded WAL, brings an intact directory to a clean shutdown and writes the mark; returns what went wrong.</summary>
     private async Task<string?> PrepareAsync(PostgresAddress leader, TimelineHistory history, ControlData control, long growth, CancellationToken cancellation)

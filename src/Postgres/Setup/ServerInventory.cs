@@ -15,6 +15,8 @@ namespace Patroni.Raft.Postgres.Setup;
 /// <param name="UnreadDatabases">The number of databases whose extensions could not be read.</param>
 /// <param name="WeakRules">Line numbers of pg_hba.conf that admit other hosts with trust or with a clear text password.</param>
 /// <param name="Md5Roles">The number of roles whose password is stored as an MD5 hash.</param>
+/// <param name="DamagedDatabases">The databases in which this server has counted checksum failures.</param>
+/// <param name="InvalidRules">Line numbers of pg_hba.conf that PostgreSQL cannot load.</param>
 public sealed record ServerInventory(
     int Version,
     IReadOnlyDictionary<string, string> Settings,
@@ -22,7 +24,9 @@ public sealed record ServerInventory(
     IReadOnlyList<string> Locales,
     int UnreadDatabases,
     IReadOnlyList<string> WeakRules,
-    int Md5Roles)
+    int Md5Roles,
+    IReadOnlyList<string>? DamagedDatabases = null,
+    IReadOnlyList<string>? InvalidRules = null)
 {
     private const string SettingsSql = """
         SELECT name, setting FROM pg_catalog.pg_settings WHERE name IN ('server_version_num', 'shared_preload_libraries',
@@ -50,10 +54,13 @@ public sealed record ServerInventory(
         {
             Dictionary<string, string>[] results = await QueryAsync(settings, cancellation, SettingsSql, LocalesSql, WeakRulesSql,
                 "SELECT datname::text, '' FROM pg_catalog.pg_database WHERE datallowconn",
-                "SELECT rolname::text, '' FROM pg_catalog.pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'");
+                "SELECT rolname::text, '' FROM pg_catalog.pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'",
+                "SELECT coalesce(datname::text, 'the shared catalogs'), '' FROM pg_catalog.pg_stat_database WHERE checksum_failures > 0",
+                $"SELECT line_number::text, '' FROM pg_catalog.pg_hba_file_rules h WHERE {StatusSession.IsUnreadable}");
             (Dictionary<string, string> extensions, int unread) = await ReadExtensionsAsync(settings, results[3].Keys, cancellation);
             int version = int.Parse(results[0]["server_version_num"], CultureInfo.InvariantCulture);
-            return (new(version, results[0], extensions, [.. results[1].Keys], unread, [.. results[2].Keys], results[4].Count), null);
+            return (new(version, results[0], extensions, [.. results[1].Keys], unread, [.. results[2].Keys], results[4].Count,
+                [.. results[5].Keys], [.. results[6].Keys]), null);
         }
         catch (Exception error) when (IsServerFailure(error))
         {

@@ -76,7 +76,7 @@ public sealed partial record ServerUnit(string Name, bool IsInUse, bool IsShared
 
     private static string Resolve(string path) => Libc.RealPath(path) ?? path;
 
-    private static string? UnitOf(string process) =>
+    internal static string? UnitOf(string process) =>
         ControlGroup().Match(DurableFile.TryRead($"/proc/{process}/cgroup") ?? "") is { Success: true } group ? group.Groups[1].Value : null;
 
     [GeneratedRegex(@"^(?:0::|\d+:name=systemd:).*/([^/\n]+\.service)$", RegexOptions.Multiline)]

@@ -1,0 +1,34 @@
+using Patroni.Raft.Postgres.Directories;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>Runs the checks that precede a rewind while the local server keeps running. Changes nothing.</summary>
+public static class RewindTrial
+{
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+
+    /// <summary>The obstacle with its remedy, or null. Without a source, only the local conditions are checked.</summary>
+    public static async Task<string?> FindObstacleAsync(PostgresSettings settings, PostgresAddress? source, CancellationToken cancellation)
+    {
+        if (!settings.UsePgRewind) return "use_pg_rewind is off; turn it on with 'patroni-raft edit-config', or in the node's file if it is set there";
+        if (Rewinder.WhyNoProgram(settings) is { } missing) return $"{missing}; install the PostgreSQL server package again";
+        if (await DataDirectory.ReadControlDataAsync(settings, cancellation) is ({ AllowsRewind: false }, _))
+            return "data checksums and wal_log_hints are off; turn wal_log_hints on and restart";
+        if (source is not { } address) return null;
+        (LeaderInspection? inspected, string? error) = await LeaderInspection.ReadAsync(address, settings, Limit, cancellation);
+        if (inspected is null) return $"{error}; check the password and the pg_hba rule of user {settings.RewindCredentials.Username}";
+        if (inspected.MissingPrivileges is { } privileges) return privileges;
+
+        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(Limit);
+        try
+        {
+            return (await RewindChecks.RunAsync(address, settings, null, static _ => { }, limit.Token)).Obstacle;
+        }
+        catch (Exception unfinished) when (unfinished is OperationCanceledException or FileNotFoundException or DirectoryNotFoundException)
+        {
+            // Neither a very large directory nor a file that the running server has removed is an obstacle.
+            return null;
+        }
+    }
+}
