@@ -30,12 +30,15 @@ internal static class InspectionEndpoints
         NodeSnapshot snapshot = api.View.Snapshot;
         ClusterState state = snapshot.State;
         Task<IReadOnlyDictionary<string, string>> probes = ReachProbe.FailuresAsync((request.Probes ?? []).OfType<string>().Take(MostProbes), cancellation);
+        Task<Finding[]> afterFailure = request.Full && api.Node is ILocalNode own
+            ? FailureChecklist.RunAsync(own, state, snapshot.Self, cancellation)
+            : Task.FromResult<Finding[]>([]);
         bool isReserve = state.Upgrade?.KeptReserve == snapshot.Self;
         (ServerInventory? server, Finding[] findings) =
             request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, cancellation) : (null, []);
         return new(
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
-            [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, findings,
+            [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, [.. findings, .. await afterFailure],
             state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server,
             api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null);
     }
