@@ -30,7 +30,7 @@ public static class NodeChecklist
         ? [new("postgres-unit", Warning, "not checked, because systemctl fails for the agent's user")]
         : units.Select(static unit => new Finding("postgres-unit", unit is { IsInUse: true, IsShared: false } ? Failed : Warning, unit.IsShared
                 ? $"PostgreSQL runs inside {unit.Name}; make sure that this service does not start it, and run 'patroni-raft restart'"
-                : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/production.md"))
+                : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/setup.md"))
             .DefaultIfEmpty(new("postgres-unit", Ok, "no other systemd unit can start or stop PostgreSQL"));
 
     /// <summary>Checks the settings of a running PostgreSQL.</summary>
