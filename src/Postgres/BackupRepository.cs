@@ -44,7 +44,10 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
 
     /// <summary>Creates a replica.</summary>
     public ReplicaMethod ReplicaMethod => new()
-    { Name = Program, Command = $"{Command} --delta restore", KeepData = true, NoParams = true, NoLeader = true, AwaitedFile = ConfigFile };
+    {
+        Name = Program, Command = $"{Command} --delta restore", KeepData = true, NoParams = true, NoLeader = true,
+        AwaitedFile = ConfigFile, Standstill = TimeSpan.FromMinutes(10),
+    };
 
     internal string Command => $"{Program} --config={Quote(ConfigFile)} --stanza={Stanza}";
 

@@ -239,6 +239,8 @@ public sealed record ReplicaMethod
     public bool NoLeader { get; init; }
     /// <summary>A file that the command needs, and that a new member receives shortly after its start.</summary>
     public string? AwaitedFile { get; init; }
+    /// <summary>The time without progress after which the next method is tried; null for no limit.</summary>
+    public TimeSpan? Standstill { get; init; }
     /// <summary>Do not add --scope, --role, --datadir, --connstring.</summary>
     public bool NoParams { get; init; }
     /// <summary>Further options, passed as --name=value.</summary>

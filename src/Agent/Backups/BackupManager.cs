@@ -14,7 +14,7 @@ namespace Patroni.Raft.Agent.Backups;
 /// <summary>Starts the runs that <see cref="BackupRules"/> finds due, and executes those that this member owns. The HA loop never waits for it.</summary>
 public sealed partial class BackupManager
 {
-    private const long AuditEveryMs = 900_000, InstallEveryMs = 10_000, SettleMs = 600_000;
+    private const long AuditEveryMs = 900_000, InstallEveryMs = 10_000, SettleMs = 600_000, DoubtMs = 5_000;
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1), LogLimit = TimeSpan.FromSeconds(5), FetchLimit = TimeSpan.FromSeconds(20);
 
     private readonly ConfigurationStore configuration;
@@ -111,12 +111,14 @@ public sealed partial class BackupManager
     private async Task SuperviseAsync(BackupRun run, CancellationToken cancellation)
     {
         progress = run.Detail;
+        long primaryMs = BootClock.NowMs;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Task<BackupRun> work = Task.Run(() => WorkAsync(run, ending.Token), CancellationToken.None);
         while (!cancellation.IsCancellationRequested && State.Backups is { Open: { Status: BackupStatus.Running } open } backups && (open.Id, open.Owner) == (run.Id, Self))
         {
-            // A primary that is cut off cannot learn that the run has ended.
-            if (!run.Target.IsValid && !isPrimary()) await ending.CancelAsync();
+            // A primary that is cut off cannot learn that the run has ended. A moment of doubt must not waste hours of work.
+            if (run.Target.IsValid || isPrimary()) primaryMs = BootClock.NowMs;
+            else if (BootClock.NowMs - primaryMs > DoubtMs) await ending.CancelAsync();
             BackupRun? next = work.IsCompleted ? await work : progress != open.Detail ? open with { Detail = progress } : null;
             if (next is not null && await ProposeAsync(backups, next, cancellation) && next.Status != BackupStatus.Running) break;
             Task pause = Task.Delay(Interval, cancellation);
@@ -142,7 +144,7 @@ public sealed partial class BackupManager
         }
         catch (Exception error)
         {
-            return cancellation.IsCancellationRequested
+            return cancellation.IsCancellationRequested || (!run.Target.IsValid && !isPrimary())
                 ? run with { Status = BackupStatus.Interrupted, Detail = $"{Self} stopped running as the primary" }
                 : run with { Status = BackupStatus.Failed, Detail = ErrorText.Of(error) };
         }

@@ -212,6 +212,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         ProgressLimit limit = method.IsBaseBackup && spec.Arguments.Contains("--checkpoint=fast")
             ? ProgressLimit.OfTool("pg_basebackup", settings, Stalled)
             : ProgressLimit.OfCommand($"the replica method {method.Name}", Stalled);
+        if (method.Standstill is { } standstill) limit = limit with { Standstill = standstill };
         if (method.IsBaseBackup) limit = limit with { HasAdvanced = copied.HasAdvanced };
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, onLine: line =>
         {
