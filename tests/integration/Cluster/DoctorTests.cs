@@ -33,7 +33,8 @@ public sealed class DoctorTests
             await cluster.FormAsync();
             await ExpectAsync(cluster, "warning data-loss asynchronous", "warning placement 127.0.0.1");
             await cluster.ConfigureAsync("""{"synchronous_mode": "quorum"}""");
-            await UntilAsync(cluster, static findings => findings.Where(static line => line.Split(' ') is [not "ok", var check, ..] && !Unavoidable.Contains(check)));
+            await UntilAsync(cluster, static findings =>
+                findings.Where(static line => line.Split(' ') is [not "ok", var check, ..] && !Unavoidable.Contains(check)));
             Assert.Equal(0, (await cluster.CommandAsync("doctor")).ExitCode);
 
             TestNode primary = await cluster.PrimaryAsync();
