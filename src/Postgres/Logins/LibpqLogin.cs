@@ -20,6 +20,7 @@ internal static class LibpqLogin
     {
         NpgsqlConnectionStringBuilder options = new(connectionString);
         ServerVerification verification = new(options.SslMode, libpq);
+        bool isTlsOffered = false;
         // Npgsql allows a validation callback only if it verifies nothing itself.
         if (options.SslMode > SslMode.Require) options.SslMode = SslMode.Require;
         options.RootCertificate = null;
@@ -31,6 +32,20 @@ internal static class LibpqLogin
         try
         {
             return await AuthenticateAsync(options, Connect);
+        }
+        // Npgsql repeats any failed login without TLS. If pg_hba.conf rejects that, it hides the cause, such as a server that was starting.
+        catch (PostgresException refusal)
+            when (options.SslMode == SslMode.Prefer && isTlsOffered && refusal.SqlState == PostgresErrorCodes.InvalidAuthorizationSpecification)
+        {
+            options.SslMode = SslMode.Require;
+            try
+            {
+                return await AuthenticateAsync(options, Connect);
+            }
+            catch (Exception failure) when (IsTlsFailure(failure))
+            {
+                throw TlsError(failure);
+            }
         }
         catch (Exception failure) when (options.SslMode == SslMode.Prefer && IsTlsFailure(failure))
         {
@@ -49,7 +64,11 @@ internal static class LibpqLogin
             throw TlsError(failure);
         }
 
-        Task<T> Connect(NpgsqlConnectionStringBuilder with) => attempt(with.ConnectionString, verification.Configure);
+        Task<T> Connect(NpgsqlConnectionStringBuilder with) => attempt(with.ConnectionString, handshake =>
+        {
+            isTlsOffered = true;
+            verification.Configure(handshake);
+        });
     }
 
     /// <summary>One attempt to open an ordinary connection.</summary>

@@ -1,7 +1,10 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using Npgsql;
 using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Tls;
 using Xunit;
 using static Patroni.Raft.IntegrationTests.Setup.TlsClients;
@@ -164,6 +167,10 @@ public sealed class ManagedTlsTests
     private static async Task RequiresTlsAsync(SetupCluster cluster, SetupNode primary)
     {
         Assert.Contains("pg_hba.conf rejects", (await PsqlAsync(primary, "sslmode=disable")).Error);
+        await using LocalServer server =
+            LocalServer.At(new PostgresAddress("127.0.0.1", primary.Port), primary.Configuration.Postgresql!.Superuser, "missing", null);
+        Assert.Equal(PostgresErrorCodes.InvalidCatalogName,
+            (await Assert.ThrowsAsync<PostgresException>(() => server.ScalarAsync("SELECT 1", default))).SqlState);
         Assert.Equal((200, 403, 202), ((await primary.GetAsync("/primary")).Status, await ReloadAsync(primary, "http"), await ReloadAsync(primary, "https")));
         Assert.Equal(401, (await Rest.SendAsync(HttpMethod.Post, primary.Api + TlsClient.RequestPath, new JsonObject())).Status);
         string report = (await cluster.TryAsync("doctor", "-c", primary.File)).Output;
