@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
@@ -107,8 +106,9 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
             if ((offered?.MayReplace(State) == true ? offered : State) is { } state) await RenewAsync(state);
             failure = "";
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        catch (Exception error) when (!ending.IsCancellationRequested)
         {
+            // No error may end the renewals unnoticed.
             failure = $"the managed certificate in {files.Location} cannot be renewed: {ErrorText.Of(error)}";
             if (failure != before && installed is not null) LogFailure(failure);
         }

@@ -68,7 +68,8 @@ internal static class AddressChoice
 
     /// <summary>The interface in the subnet of a virtual IP, or null. Among several, the preferred one wins.</summary>
     public static string? InterfaceFor(VirtualAddress vip, string? preferred = null) => NetworkInterface.GetAllNetworkInterfaces()
-        .Where(network => network.GetIPProperties().UnicastAddresses.Any(own => new IPNetwork(own.Address, own.PrefixLength).Contains(vip.Address)))
+        .Where(network => network.GetIPProperties().UnicastAddresses
+            .Any(own => !own.Address.Equals(vip.Address) && new IPNetwork(own.Address, own.PrefixLength).Contains(vip.Address)))
         .Select(static network => network.Name).OrderBy(name => name != preferred).FirstOrDefault();
 
     public static bool IsLocal(IPAddress address)
