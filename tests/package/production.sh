@@ -40,6 +40,10 @@ has_ten_commands() { [ "$(printed_lines production.md 'Create the cluster' | gre
 # The free space belongs to the machine that runs the test.
 doctor_has_no_warning() { on node1 'sudo patroni-raft doctor' >"$dir/doctor" && ! grep -iE '^(warning|failed)' "$dir/doctor" | grep -v '% free space'; }
 
+doctor_sees_a_disabled_unit() {
+  on node3 'sudo systemctl disable patroni-raft@main' && on node1 'sudo patroni-raft doctor' >"$dir/doctor" && grep -iE '^warning +service' "$dir/doctor"
+}
+
 app_sql() { app_client "psql -XAt 'host=10.34.0.10 user=app sslmode=verify-full sslrootcert=ca.crt' -c \"$1\""; }
 
 has_orders() { [ "$(app_sql 'SELECT count(*) FROM orders')" = "$1" ]; }
@@ -101,6 +105,7 @@ test_production() {
   held 'the production setup runs as printed' follow production.md 'Create the cluster'
   if [ "$failed" = "$before" ]; then
     held 'doctor has no warning' doctor_has_no_warning
+    held 'doctor warns about a disabled unit' doctor_sees_a_disabled_unit
     held 'a client connects to the virtual IP with verify-full' connects
     held 'the client finds its rows after the loss of the primary' survives_the_primary
     held 'a dropped table is restored' restores_a_table
