@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;

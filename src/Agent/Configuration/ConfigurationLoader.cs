@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 

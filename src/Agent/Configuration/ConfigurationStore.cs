@@ -1,4 +1,3 @@
-using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Postgres.Upgrades;
 using Patroni.Raft.StateMachine.Configuration;
 

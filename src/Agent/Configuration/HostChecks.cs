@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;

@@ -28,7 +28,7 @@ public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, strin
 /// <summary>An encrypted request or reply, in the format of <c>POST /raft/enrollment</c>.</summary>
 public sealed record TlsEnvelope(string Message, string? Fingerprint = null, string? PublicKey = null);
 
-/// <summary>The JSON format of the messages and of the stored state.</summary>
+/// <summary>The JSON format of the messages.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true,
     RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.StateMachine.Tls;

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Npgsql;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Status;

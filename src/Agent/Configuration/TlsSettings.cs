@@ -1,10 +1,9 @@
 using System.Net;
 using System.Text;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Tls;
 
-namespace Patroni.Raft.Agent.Tls;
+namespace Patroni.Raft.Agent.Configuration;
 
 /// <summary>The section <c>tls</c> of a node's file.</summary>
 public static class TlsSettings

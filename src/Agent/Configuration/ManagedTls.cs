@@ -1,9 +1,8 @@
 using System.Collections.Immutable;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine.Tls;
 
-namespace Patroni.Raft.Agent.Tls;
+namespace Patroni.Raft.Agent.Configuration;
 
 /// <summary>The effect of managed TLS on a node's settings. The operator's own TLS settings always win.</summary>
 /// <param name="Files">The node's files.</param>

@@ -1,9 +1,10 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Tls;
 
-namespace Patroni.Raft.Agent.Tls;
+namespace Patroni.Raft.Agent.Configuration;
 
 /// <summary>The files of managed TLS. They are below <c>raft.data_dir</c>, which the agent may write and no clone or backup copies.</summary>
 public sealed record TlsDirectory(string RaftDirectory)
@@ -28,7 +29,7 @@ public sealed record TlsDirectory(string RaftDirectory)
     {
         try
         {
-            return File.Exists(StateFile) ? JsonSerializer.Deserialize(DurableFile.TryRead(StateFile) ?? "", TlsJson.Default.TlsState) : null;
+            return File.Exists(StateFile) ? JsonSerializer.Deserialize(DurableFile.TryRead(StateFile) ?? "", TlsStateJson.Default.TlsState) : null;
         }
         catch (JsonException)
         {
@@ -50,6 +51,12 @@ public sealed record TlsDirectory(string RaftDirectory)
 
         DurableFile.WriteIfChanged(RootsFile, state.Roots());
         DurableFile.WriteIfChanged(CertificateFile, certificate);
-        DurableFile.WriteIfChanged(StateFile, JsonSerializer.Serialize(state, TlsJson.Default.TlsState));
+        DurableFile.WriteIfChanged(StateFile, JsonSerializer.Serialize(state, TlsStateJson.Default.TlsState));
     }
 }
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true,
+    RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(TlsState))]
+internal sealed partial class TlsStateJson : JsonSerializerContext;
