@@ -92,7 +92,7 @@ capture_has_no_secret() {
 rebuilds_from_the_repository() {
   local name
   boot_production_hosts || return
-  for name in "${hosts[@]}"; do on "$name" 'sudo apt install ./patroni-raft_*_amd64.deb' || return; done
+  for name in "${hosts[@]}"; do on "$name" 'sudo apt install -y ./patroni-raft_*_amd64.deb' || return; done
   follow backup.md 'A new cluster from a backup' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 

@@ -26,7 +26,7 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
         var copy = new RestoredCopy(settings, CreateScratch(backup)) { Limit = job.LimitOf("the restore") };
         if (RestoreRules.WhyNotBegun(await copy.SurveyAsync(cancellation), method.Name, method.MapTablespaces) is { } refusal) throw new IOException(refusal);
         (RecoveryPlan? plan, string? problem) = await copy.PlanAsync(
-            RecoveryTarget.At(run.Target), ArchivedWal.TimelineOf(run.Segment), new Dictionary<TimelineId, DateTimeOffset>(), cancellation);
+            RecoveryTarget.AtPosition(run.Target), ArchivedWal.TimelineOf(run.Segment), new Dictionary<TimelineId, DateTimeOffset>(), cancellation);
         if (plan is null) throw new IOException(problem);
 
         job.Begin($"restoring the newest backup, and replaying WAL to {run.Target}");

@@ -21,7 +21,7 @@ public sealed record RecoveryTarget(string Parameter, string Value)
     public static RecoveryTarget Named(string name) => new("recovery_target_name", name);
 
     /// <summary>The first record at or after a position that follows the newest backup.</summary>
-    public static RecoveryTarget At(Lsn position) => new("recovery_target_lsn", $"{position}");
+    public static RecoveryTarget AtPosition(Lsn position) => new("recovery_target_lsn", $"{position}");
 
     internal bool IsPosition => Parameter == "recovery_target_lsn";
 

@@ -83,6 +83,6 @@ public static class BackupRules
             ranges.Add(new(timeline, Math.Max(first, start), end));
             (timeline, end) = (fork.Timeline, Math.Min(start, end));
         }
-        return new([.. ranges, new(timeline, first, end)]);
+        return new(ranges.Append(new(timeline, first, end)));
     }
 }
