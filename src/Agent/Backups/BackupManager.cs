@@ -137,7 +137,7 @@ public sealed partial class BackupManager
             if (!run.Target.IsValid) await AwaitArchivingAsync(run, cancellation);
             var job = new BackupJob(Repositories.Settings, State.Settings.Backup, step => progress = step, LogOutput);
             if (run.IsBackup)
-                return run with { Status = BackupStatus.Succeeded, Detail = await job.TakeAsync(run.Kind == BackupKind.Full, State.Config.Json, cancellation) };
+                return run with { Status = BackupStatus.Succeeded, Detail = await job.TakeAsync(run, State.Config.Json, cancellation) };
             if (run.Target.IsValid) return await VerifyAsync(run, job, cancellation);
             (Lsn target, string segment) = await job.ArchiveAsync(cancellation);
             return run with { Status = BackupStatus.Requested, Owner = BackupRules.Verifier(State, Self), Target = target, Segment = segment };

@@ -10,6 +10,9 @@ namespace Patroni.Raft.Agent.Configuration;
 /// <param name="Roots">The trusted CAs, as PEM.</param>
 public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
 {
+    /// <summary>Whether ALTER SYSTEM has chosen this node's certificate. The other members then have the operator's certificates too.</summary>
+    public bool IsAltered { get; init; }
+
     /// <summary>Reads a node's files. Null if the node has no managed TLS, or if this user cannot read the files.</summary>
     public static ManagedTls? Read(string? raftDirectory) => raftDirectory is null ? null : Of(new(raftDirectory), new TlsDirectory(raftDirectory).Read());
 
@@ -30,7 +33,7 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
         bool isOwn = IsOverridden(settings);
 
         // The leader of a standby cluster connects to a server with another CA.
-        KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !isStandbyCluster
+        KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !IsAltered && !isStandbyCluster
             ? [new("sslmode", "verify-full"), new("sslrootcert", Files.RootsFile)]
             : Mode == TlsMode.Required ? [new("sslmode", "require")] : [];
         Credentials Secure(Credentials user) =>

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
@@ -23,7 +24,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
     private volatile Installed? installed;
     private volatile string failure = "";
     private string? certificateOfPostgres;
-    private bool isJoining, mustFetch;
+    private bool isJoining, mustFetch, isAltered;
 
     /// <summary>Makes PostgreSQL read the certificate again. Returns false if PostgreSQL is not running.</summary>
     public Func<bool>? ReloadPostgres { get; set; }
@@ -83,8 +84,13 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
 
     private async Task RunAsync()
     {
+        Task reading = Task.CompletedTask;
         for (TimeSpan retry = RetryPause; ;)
         {
+            // The data directory may hang, which must not stop the renewals.
+            if (reading.IsCompleted && installed is not null && configuration.Current.Postgresql is { DataDirectory: var data })
+                reading = Task.Run(() => isAltered = ParameterOverrides.OfAlterSystem(data).Contains("ssl_cert_file"));
+            await reading.WaitAsync(RetryPause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await ReviewAsync(null);
             bool isDone = failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
             TimeSpan usual = installed is null ? LongestPause : Shorter(LongestPause, TlsSettings.OrderOf(configuration.Current).Lifetime / 12);
@@ -156,7 +162,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
     private void Use(Installed next)
     {
         installed = next;
-        configuration.Apply(ManagedTls.Of(files, next.State)!);
+        configuration.Apply(ManagedTls.Of(files, next.State)! with { IsAltered = isAltered });
     }
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Installed a managed certificate that is valid until {End:u}")]

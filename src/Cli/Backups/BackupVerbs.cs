@@ -58,7 +58,8 @@ internal static class BackupVerbs
         Command command = options.AddTo(new("setup", "Configure pgBackRest on all nodes, and take the first backup"), retention, name, force);
         command.SetAction(async (parsed, stop) =>
         {
-            if (parsed.GetValue(retention) is < 1 or > 9_999_999) throw new CliException("--retention must be between 1 and 9999999.", 2);
+            if (parsed.GetValue(retention) is < 1 or > BackupSettings.LargestRetention)
+                throw new CliException($"--retention must be between 1 and {BackupSettings.LargestRetention}.", 2);
             RepositoryChoice choice = options.Read(parsed, terminal) ?? throw new CliException("Missing option '--repo'.", 2);
             ConfigurationRequest request = client.Node(parsed, parsed.GetValue(name));
             ConfigurationResult read = ConfigurationLoader.Load(request);

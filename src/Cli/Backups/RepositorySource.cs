@@ -25,7 +25,10 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
 
     private readonly BackupRepository repository =
         new(choice.Repository.Location + "#", user.Run(static () => Directory.CreateTempSubdirectory("patroni-raft-").FullName), scope);
-    private StoredBackup backup = null!;
+    private RebuildPlan plan = null!;
+
+    /// <summary>Without a target, PostgreSQL takes a missing or invalid segment for the end of the archive.</summary>
+    private bool MustReachEnd => choice is { Time: null, AcceptsDataLoss: false };
 
     /// <summary>Chooses the backup and checks its WAL. Returns the PostgreSQL version.</summary>
     public Task<int> ChooseAsync(CancellationToken cancellation) => user.RunAsync(async () =>
@@ -37,13 +40,14 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
             tool.Configure(repository.Home);
             await tool.CheckAsync(cancellation);
             IReadOnlyList<StoredBackup> all = (await tool.ReadAsync(cancellation)).Backups;
-            backup = all.LastOrDefault(one => !(one.Ended.AddSeconds(1) > choice.Time)) ?? throw new CliException(all.Count == 0
-                ? $"{repository.Location} has no backup of the cluster {scope}. Check the path and the cluster's name."
-                : $"The oldest backup ended at {TimeText.Utc(all[0].Ended)}. Choose a later time.");
-            // PostgreSQL takes a missing segment for the end of the archive, unless it has a target.
-            return choice is { Time: null, AcceptsDataLoss: false } && await ArchiveAudit.FindHoleAsync(repository, backup, cancellation) is { } hole
-                ? throw new CliException($"The archive lacks WAL {hole}, and has later WAL. Put the files back, or add --accept-data-loss to stop there.")
-                : backup.Major;
+            if (all.Count == 0) throw new CliException($"{repository.Location} has no backup of the cluster {scope}. Check the path and the cluster's name.");
+            StoredBackup[] earlier = [.. all.Where(one => !(one.Ended.AddSeconds(1) > choice.Time))];
+            if (earlier.Length == 0) throw new CliException($"The oldest backup ended at {TimeText.Utc(all[0].Ended)}. Choose a later time.");
+            plan = await RebuildPlan.MakeAsync(repository, earlier, choice.Time is not null, cancellation);
+            return MustReachEnd && plan.Missing.Ranges is [var hole, ..]
+                ? throw new CliException($"The archive lacks WAL {hole.Describe(plan.Backup.SegmentBytes)}, and has later WAL. "
+                    + "Put the files back, or add --accept-data-loss to stop there.")
+                : plan.Backup.Major;
         }
         catch (IOException error)
         {
@@ -54,7 +58,7 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     /// <summary>Puts the backup's dynamic configuration into the settings of a new cluster.</summary>
     public SettingMap AddSettings(SettingMap shared)
     {
-        SettingMap bootstrap = shared.Section("bootstrap"), old = SettingJson.ParseObject(backup.Configuration ?? "{}", []) ?? SettingMap.Empty;
+        SettingMap bootstrap = shared.Section("bootstrap"), old = SettingJson.ParseObject(plan.Backup.Configuration ?? "{}", []) ?? SettingMap.Empty;
         SettingMap dynamic = bootstrap.Section("dcs").Merge(old).Merge(SettingJson.ParseObject(Detach, [])!);
         // The old rules can name the addresses of the lost machines, so the agents' roles get rules of their own.
         if (old.Find("postgresql.pg_hba") is SettingList rules && SettingJson.Write(rules) != SettingJson.Write(bootstrap.Find("dcs.postgresql.pg_hba")!))
@@ -72,12 +76,15 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     public async Task RestoreAsync(NodeConfiguration node, Terminal terminal, CancellationToken cancellation)
     {
         RecoveryTarget target = choice.Time is { } time ? RecoveryTarget.At(time) : RecoveryTarget.Latest;
-        terminal.Output.WriteLine($"Restoring the backup {backup.Label} ({backup.Bytes >> 20} MiB), and replaying WAL to {target}.");
+        terminal.Output.WriteLine($"Restoring the backup {plan.Backup.Label} ({plan.Backup.Bytes >> 20} MiB), and replaying timeline {plan.Timeline} to {target}.");
         // Only status 1 means that the archive has no such file. A status above 125 stops the recovery.
         string fetch = repository.RestoreCommand + (choice.AcceptsDataLoss ? "" : " || exit $(($? == 1 ? 1 : 126))");
-        CustomBootstrap method = repository.RestoreMethod with { RecoveryConf = ServerParameters.None.Add("restore_command", fetch) };
-        if (choice.Time is not null)
-            method = method with { Options = [new("target-time", target.Value)], RecoveryConf = method.RecoveryConf.Add(target.Parameter, target.Value) };
+        CustomBootstrap method = repository.RestoreMethod with
+        {
+            Options = [new("set", plan.Backup.Label)],
+            RecoveryConf = ServerParameters.None.Add("restore_command", fetch).Add("recovery_target_timeline", $"{plan.Timeline}"),
+        };
+        if (choice.Time is not null) method = method with { RecoveryConf = method.RecoveryConf.Add(target.Parameter, target.Value) };
         PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson)) with { CustomBootstrap = method };
         string log = Path.Combine(settings.StateDirectory, "recovery.log");
 
@@ -89,12 +96,16 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         }
         using PosixSignalRegistration keyboard = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt),
             termination = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt), hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
-        BootstrapResult result = await user.RunAsync(() =>
+        BootstrapResult result = await user.RunAsync(async () =>
         {
             StateDirectory.Prepare(settings.StateDirectory);
             new PgBackRest(repository).Configure(settings.DataDir);
             var controller = new InstanceController(settings.DataDir, settings.Binary("postgres"), log, NullLogger<InstanceController>.Instance);
-            return new Bootstrap(settings, controller, NullLogger<Bootstrap>.Instance) { Stalled = terminal.Error.WriteLine }.RunAsync(interrupted.Token);
+            var bootstrap = new Bootstrap(settings, controller, NullLogger<Bootstrap>.Instance) { Stalled = terminal.Error.WriteLine };
+            BootstrapResult ended = await bootstrap.RunAsync(interrupted.Token);
+            return MustReachEnd && ended is BootstrapResult.Done done && plan.WhyIncomplete(settings.DataDir, done.Control.CheckpointTimeline) is { } early
+                ? bootstrap.Abandon(early)
+                : ended;
         });
         if (result is BootstrapResult.Failed failed)
         {

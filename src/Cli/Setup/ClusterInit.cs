@@ -107,10 +107,11 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
+        if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
-        string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], source?.AddSettings(shared.Merge(secrets)) ?? shared.Merge(secrets));
+        string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
         if (saved is null && !HostChecks.IsFirstStart(node))
             throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Restore that node's configuration file, move the directory away, or use --raft-dir.");

@@ -27,6 +27,12 @@ public static class ArchiveAudit
         if (!contents.Exists) throw new IOException(NoStanza(settings.Repository!));
         if (state.Backups is not { FullDue: null, Open: null } || state.Leader != settings.Name || state.IsStandbyCluster) return null;
         if (contents.Backups is not [.., var newest] || newest.SystemIdentifier != state.SystemIdentifier) return "the repository has no backup of this cluster";
+        // pgBackRest lists a backup even if its directory is gone.
+        foreach (string label in newest.References.Append(newest.Label))
+        {
+            string[] files = (await tool.RunAsync(["repo-ls", $"backup/{settings.Repository!.Stanza}/{label}"], cancellation)).Split('\n');
+            if (!files.Contains("backup.manifest") || !files.Contains("pg_data")) return $"the files of the backup {label} are missing";
+        }
         if (ArchiveState.Of(state) is not { } archive || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;
         string? text = archive.Timeline.Value == 1 ? ""
             : DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(archive.Timeline)));
@@ -35,26 +41,6 @@ public static class ArchiveAudit
             - await tool.ListWalAsync(newest with { SegmentBytes = archive.SegmentBytes }, cancellation);
         return missing.IsEmpty ? null
             : $"the archive lacks WAL {missing.Ranges[0].Describe(archive.SegmentBytes)}, so a recovery from the backup {newest.Label} ends there";
-    }
-
-    /// <summary>Without a cluster: the first WAL files that are missing between a backup and the end of the archive, or null.</summary>
-    public static async Task<string?> FindHoleAsync(BackupRepository repository, StoredBackup backup, CancellationToken cancellation)
-    {
-        var tool = new PgBackRest(repository);
-        WalSet stored = await tool.ListWalAsync(backup, cancellation);
-        if (SegmentRange.Parse(backup.FirstSegment, backup.SegmentBytes) is not { } first) return null;
-        if (!stored.Contains(first)) return backup.FirstSegment;
-        TimelineId newest = stored.Ranges[^1].Timeline;
-        // PostgreSQL finds the newest timeline only if every history file before it exists.
-        for (uint number = first.Timeline.Value + 1; number <= newest.Value; number++)
-            if (!stored.Contains(SegmentRange.Of(new(number), 0))) return TimelineHistory.FileName(new(number));
-        string name = TimelineHistory.FileName(newest);
-        string text = newest == first.Timeline ? "" : await tool.RunAsync(["repo-get", $"archive/{repository.Stanza}/{backup.ArchiveId}/{name}"], cancellation);
-        if (TimelineHistory.Parse(newest, text) is not { } history) return name;
-        WalSet needed = BackupRules.NeededWal(first.First, history.Forks, newest, backup.SegmentBytes);
-        return (needed & stored).Ranges is [.., var last] && (needed.Before(last.Timeline, last.End) - stored).Ranges is [var hole, ..]
-            ? hole.Describe(backup.SegmentBytes)
-            : null;
     }
 
     /// <summary>On the primary: why its newest archived file cannot be fetched, or null. Works with every tool.</summary>

@@ -4,7 +4,9 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Backups;
@@ -25,10 +27,11 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     public static void KillLeftovers(PostgresSettings settings) => new WriterMark(MarkOf(settings)).Kill();
 
     /// <summary>Takes a backup, and returns its description.</summary>
-    public async Task<string> TakeAsync(bool isFull, string configJson, CancellationToken cancellation)
+    public async Task<string> TakeAsync(BackupRun run, string configJson, CancellationToken cancellation)
     {
         using var login = new ToolLogin(settings, purpose: "backup");
         PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
+        bool isFull = run.Kind == BackupKind.Full;
         string type = isFull ? "full" : "diff";
         Dictionary<string, string> variables = new(login.Environment.Concat(Connection(address, settings.DataDir))) { ["BACKUP_TYPE"] = type };
         if (settings.Repository is not { } repository)
@@ -38,7 +41,11 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         }
         var tool = new PgBackRest(repository) { Limit = LimitOf("pgBackRest") };
         Begin($"reading the repository {repository.Location}");
-        if (!(await tool.ReadAsync(cancellation)).Exists) throw new IOException(ArchiveAudit.NoStanza(repository));
+        RepositoryContents before = await tool.ReadAsync(cancellation);
+        if (!before.Exists) throw new IOException(ArchiveAudit.NoStanza(repository));
+        bool isExtra = before.Backups.Count > 0 && run.Cause is not (BackupCause.Schedule or BackupCause.Operator);
+        IEnumerable<bool> earlier = before.Backups.Where(static one => one.IsFull).Select(static one => one.IsExtra);
+        long kept = Math.Min(BackupRules.KeptFullBackups(backup.Retention, isFull ? earlier.Append(isExtra) : earlier), BackupSettings.LargestRetention);
         await ArchiveAsync(cancellation);
         if (isFull) await ArchiveHistoriesAsync(tool, repository, cancellation);
 
@@ -46,9 +53,10 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         string config = Convert.ToBase64String(Encoding.UTF8.GetBytes(configJson));
         ChildSpec spec = tool.Spec(
         [
-            $"--type={type}", $"--repo1-retention-full={backup.Retention}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
+            $"--type={type}", $"--repo1-retention-full={kept}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
             $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
             .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
+            .. isExtra ? (string[])[$"--annotation={RepositoryContents.ExtraKey}={NameText.Words(run.Cause)}"] : [],
             "--log-level-console=detail", "backup",
         ]);
         await tool.RunAsync(spec with { Environment = variables, WritesTo = MarkOf(settings) }, line =>

@@ -37,16 +37,19 @@ public sealed partial class PgBackRest(BackupRepository repository)
         string[] options = [.. Options, .. Defaults, $"lock-path={repository.Home}/lock", $"spool-path={repository.Home}/spool"];
         // The agent chooses the timeline afterwards, so pgBackRest must not judge the backup by the newest timeline.
         DurableFile.WriteIfChanged(repository.RestoreScript, $$"""
-            time= tablespaces=
+            time= tablespaces= label=
             for argument; do
               case $argument in
                 --datadir=*) directory=${argument#*=} ;;
                 --target-time=*) time=${argument#*=} ;;
+                --set=*) label=$argument ;;
                 --tablespaces=*) tablespaces=${argument#*=} ;;
               esac
             done
-            exec {{repository.Command}} --pg1-path="$directory" --target-timeline=current \
-              ${time:+--type=time "--target=$time"} ${tablespaces:+"--tablespace-map-all=$tablespaces"} restore
+            {{repository.Command}} --pg1-path="$directory" --target-timeline=current $label \
+              ${time:+--type=time "--target=$time"} ${tablespaces:+"--tablespace-map-all=$tablespaces"} restore || exit
+            # A new cluster has its own recovery settings, which those of pgBackRest would override.
+            [ -z "$label" ] || sed -i '/^restore_command/d; /^recovery_target/d' "$directory/postgresql.auto.conf"
 
             """);
         DurableFile.WriteIfChanged(repository.ConfigFile, $"""
@@ -92,6 +95,7 @@ public sealed partial class PgBackRest(BackupRepository repository)
         List<SegmentRange> found = [];
         await RunAsync(Spec(["--recurse", "repo-ls", $"archive/{repository.Stanza}/{backup.ArchiveId}"]), line =>
         {
+            if (line.EndsWith(".tmp", StringComparison.Ordinal)) return;
             if (SegmentRange.Parse(Path.GetFileName(line).Split('-')[0], backup.SegmentBytes) is not { } file) return;
             if (found is [.., var last] && (last.Timeline, last.End) == (file.Timeline, file.First)) found[^1] = last with { End = file.End };
             else found.Add(file);

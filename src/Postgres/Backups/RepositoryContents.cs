@@ -16,7 +16,22 @@ namespace Patroni.Raft.Postgres.Backups;
 /// <param name="SegmentBytes">The size of a WAL segment.</param>
 /// <param name="Configuration">The dynamic configuration at that time, if an agent took the backup.</param>
 public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Major, string ArchiveId, string FirstSegment,
-    DateTimeOffset Ended, long Bytes, bool HasPageErrors, int SegmentBytes, string? Configuration);
+    DateTimeOffset Ended, long Bytes, bool HasPageErrors, int SegmentBytes, string? Configuration)
+{
+    /// <summary>The position at which the backup is consistent.</summary>
+    public Lsn End { get; init; }
+
+    /// <summary>The earlier backups that hold some of its files.</summary>
+    public IReadOnlyList<string> References { get; init; } = [];
+
+    /// <summary>Whether it is a full backup.</summary>
+    public bool IsFull { get; init; }
+
+    /// <summary>Whether an incident caused it, instead of a schedule or an operator.</summary>
+    public bool IsExtra { get; init; }
+
+    internal SegmentRange First => SegmentRange.Parse(FirstSegment, SegmentBytes) ?? SegmentRange.Of(default, 0);
+}
 
 /// <summary>The result of <c>pgbackrest info</c> for one stanza.</summary>
 /// <param name="Exists">Whether the repository has the stanza.</param>
@@ -24,7 +39,7 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
 /// <param name="LastSegment">The newest WAL file of the stanza's current database system, or null.</param>
 public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup> Backups, string? LastSegment)
 {
-    internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size";
+    internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
     /// <summary>Whether the archive has WAL that a primary on this timeline cannot have written.</summary>
@@ -54,6 +69,14 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             backup.GetProperty("info").GetProperty("size").GetInt64(),
             backup.TryGetProperty("error", out JsonElement error) && error.ValueKind == JsonValueKind.True,
             int.TryParse(Note(SegmentKey), out int bytes) ? bytes : UsualSegmentBytes,
-            Note(ConfigurationKey) is { } encoded ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : null);
+            Note(ConfigurationKey) is { } encoded ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : null)
+        {
+            End = backup.TryGetProperty("lsn", out JsonElement lsn) ? Lsn.Parse(lsn.GetProperty("stop").GetString()!) : default,
+            References = backup.GetProperty("reference") is { ValueKind: JsonValueKind.Array } labels
+                ? [.. labels.EnumerateArray().Select(static label => label.GetString()!)]
+                : [],
+            IsFull = backup.GetProperty("type").ValueEquals("full"),
+            IsExtra = Note(ExtraKey) is not null,
+        };
     }
 }

@@ -76,7 +76,8 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         return Abandon(failure);
     }
 
-    private BootstrapResult.Failed Abandon(string failure)
+    /// <summary>Stops the new cluster, and moves its directory away.</summary>
+    public BootstrapResult.Failed Abandon(string failure)
     {
         // Also after cancellation: nothing may write to the directory while it is moved.
         FenceReport fence = controller.Fence(TimeSpan.FromSeconds(5));

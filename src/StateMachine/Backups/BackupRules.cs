@@ -69,6 +69,12 @@ public static class BackupRules
             .OrderBy(member => (LastFailure(member), state.Sync.Contains(member.Name, member.Report.Incarnation))).FirstOrDefault()?.Name ?? primary;
     }
 
+    /// <summary>The number of full backups to keep. Extra backups do not count, so that an incident never expires the time before it.</summary>
+    /// <param name="retention"><c>backup.retention</c>.</param>
+    /// <param name="areExtra">For each full backup, oldest first, whether an incident caused it.</param>
+    public static long KeptFullBackups(long retention, IEnumerable<bool> areExtra) =>
+        areExtra.Reverse().Index().Aggregate(retention, static (kept, backup) => backup.Item && backup.Index < kept ? kept + 1 : kept);
+
     /// <summary>Whether a replica that starts from the newest backup can reach the primary.</summary>
     public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false };
 

@@ -8,6 +8,9 @@ namespace Patroni.Raft.StateMachine.Configuration;
 public readonly partial record struct BackupSettings(string? Repository, string? Command, long Retention,
     string? Schedule, string? FullSchedule, string? VerifySchedule, string? VerifyCommand, string? VerifyDirectory, long? StallTimeoutMs)
 {
+    /// <summary>pgBackRest's limit for the number of full backups.</summary>
+    public const int LargestRetention = 9_999_999;
+
     private const SettingPlaces Dynamic = SettingPlaces.Dynamic;
 
     /// <summary>Whether the cluster takes backups.</summary>
@@ -17,7 +20,7 @@ public readonly partial record struct BackupSettings(string? Repository, string?
     [
         Text("repository", "The pgBackRest repository. Set by patroni-raft backup setup."),
         Text("command", "Command that takes a backup on the primary, instead of repository."),
-        Ranged("retention", SettingType.Integer, "Number of full backups that the repository keeps.", 1, 9_999_999, "2", Dynamic),
+        Ranged("retention", SettingType.Integer, "Number of full backups that the repository keeps.", 1, LargestRetention, "2", Dynamic),
         Text("schedule", "When to take a differential backup."),
         Text("full_schedule", "When to take a full backup."),
         Text("verify_schedule", "When to verify the newest backup by restoring it."),

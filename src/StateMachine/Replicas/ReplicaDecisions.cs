@@ -233,7 +233,8 @@ internal static class ReplicaDecisions
             ? FeedDecisions.CopyFeeds(view, streamed) ?? CommonDecisions.AtRest(view.Self, led.Lease.Holder)
             : standby.MissingSegment.Length > 0
             ? Decision.Wait(NodeRule.FollowWalRemoved, $"not streaming: {upstream} has already removed WAL segment {standby.MissingSegment}. Unless "
-                + "restore_command can fetch the segment from an archive, reinitialize this member with patroni-raft reinit")
+                + "restore_command can fetch the segment from an archive, reinitialize this member with patroni-raft reinit"
+                + (view.State.Settings.Backup.Repository is null ? "" : " --from-leader"))
             : Decision.Wait(NodeRule.FollowNotStreaming, $"following {upstream}, not streaming yet");
     }
 

@@ -14,6 +14,7 @@ public sealed class DamagedRepositoryTests
         await cluster.InitAsync(a);
         await cluster.RefusedAsync("rolling restart", "backup", "setup", "-c", a.File, "--repo", repository);
         await cluster.SetUpAsync(a, "--repo", repository, "--force");
+        string first = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Single();
 
         string segment = await a.ArchiveRowAsync();
         File.Delete(BackupSteps.Stored(repository, segment));
@@ -26,6 +27,10 @@ public sealed class DamagedRepositoryTests
 
         using (FileStream bundle = File.OpenWrite(Path.Combine(repository, "backup/main/latest/bundle/1"))) bundle.Write(new byte[100_000]);
         await cluster.RefusedAsync("verification on a failed", "backup", "verify", "-c", a.File);
+        await a.SucceedsAsync("full", "gap");
+
+        Directory.Delete(Directory.ResolveLinkTarget(Path.Combine(repository, "backup/main/latest"), true)!.FullName, recursive: true);
+        Assert.Contains("are missing", await cluster.WarningsAsync(a));
         await a.SucceedsAsync("full", "gap");
 
         // The WAL names the live directory of this tablespace.
@@ -45,10 +50,13 @@ public sealed class DamagedRepositoryTests
         Assert.Equal("", await cluster.WarningsAsync(a));
 
         await a.SqlAsync("SELECT 1 FROM pg_create_restore_point('before')");
+        await a.ArchiveRowAsync();
+        string discarded = (await a.SqlAsync("SELECT clock_timestamp()::text"))!;
         await a.SqlAsync("DROP TABLE orders");
         await cluster.MustAsync("restore", "-c", a.File, "--to-name", "before", "--force");
         await cluster.MustAsync("restore", "-c", a.File, "--accept", "--force");
         await a.SucceedsAsync("full", "restore");
+        Assert.True(Directory.Exists(first), "the automatic backups expired the time before the incidents");
         Assert.Equal("2", await a.SqlAsync("SELECT count(*) FROM orders"));
 
         // The agent dies while the copy runs.
@@ -61,14 +69,23 @@ public sealed class DamagedRepositoryTests
         await Wait.UntilAsync("the removal of the copy", () => Directory.GetDirectories(cluster.Root, "*.verify-*").Length == 0);
 
         await a.ArchiveRowAsync();
-        File.Delete(BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync()));
+        string damaged = BackupSteps.Stored(repository, segment = await a.ArchiveRowAsync());
         await a.ArchiveRowAsync();
         await a.CrashAsync();
         Directory.Delete(space, recursive: true);
         string[] rebuild = ["init", "main", "--from-repo", repository, .. cluster["new"].Options];
+        await File.WriteAllBytesAsync(damaged, (await File.ReadAllBytesAsync(damaged))[..100]);
+        await cluster.RefusedAsync("The restore failed", rebuild);
+        File.Delete(damaged);
         await cluster.RefusedAsync(segment, rebuild);
         await cluster.MustAsync([.. rebuild, "--accept-data-loss"]);
         Assert.Equal("3", await cluster["new"].SqlAsync("SELECT count(*) FROM orders"));
+
+        // A time on the timeline that the restore has abandoned.
+        await cluster["new"].CrashAsync();
+        Directory.Delete(space, recursive: true);
+        await cluster.MustAsync(["init", "main", "--from-repo", repository, "--to", discarded, .. cluster["past"].Options]);
+        Assert.Equal("3", await cluster["past"].SqlAsync("SELECT count(*) FROM orders"));
     });
 
     [Fact]

@@ -140,7 +140,11 @@ public sealed class ManagedTlsTests
         await WarnsAsync(cluster, "postgres-tls +n1: .*managed certificate");
         await first.SqlAsync("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
         await Wait.UntilAsync("the standby's refusal", () => Shell.Tail($"{second.Data}.agent/postgresql.log", 50).Contains("certificate verify failed", StringComparison.Ordinal));
-        await first.SqlAsync("ALTER SYSTEM RESET ALL");
+        await second.SqlAsync($"ALTER SYSTEM SET ssl_key_file = '{key}'");
+        await second.SqlAsync($"ALTER SYSTEM SET ssl_cert_file = '{certificate}'");
+        await cluster.MustAsync("reload", "main", "-c", second.File, "--force");
+        await Wait.UntilAsync("replication", async () => await first.SqlAsync("SELECT state FROM pg_stat_replication") == "streaming");
+        foreach (SetupNode node in (SetupNode[])[first, second]) await node.SqlAsync("ALTER SYSTEM RESET ALL");
 
         await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-p", "ssl=on", "-p", $"ssl_cert_file={certificate}", "-p", $"ssl_key_file={key}");
         await Wait.UntilAsync("the own certificate", async () => (await PsqlAsync(second, Verified(second))).ExitCode == 0);

@@ -123,6 +123,14 @@ public sealed class BackupRulesTests
         Assert.NotEmpty(DynamicConfiguration.Validate($$"""{"backup": {{section}}}""", FeatureLevels.BackupsLevel - 1));
     }
 
+    [Theory]
+    [InlineData("rrr", 2)]
+    [InlineData("rrxx", 4)]
+    [InlineData("rxrxr", 3)]
+    [InlineData("xxrr", 2)]
+    public void Extra_backups_do_not_use_up_the_retention(string backups, int kept) =>
+        Assert.Equal(kept, BackupRules.KeptFullBackups(2, backups.Select(static kind => kind == 'x')));
+
     private void Record(BackupRun run) => cluster.Accept(new RecordBackup(Backups.Version, run));
 
     private void Run(BackupKind kind, BackupCause cause, BackupStatus result = BackupStatus.Succeeded)
