@@ -29,7 +29,8 @@ public sealed partial class BackupManager
 
     internal BackupManager(
         ConfigurationStore configuration, ReplicatedCluster cluster, Proposer proposer, RepositoryManager repositories, Func<bool> isPrimary, ILogger log) =>
-        (this.configuration, this.cluster, this.proposer, Repositories, this.isPrimary, this.log) = (configuration, cluster, proposer, repositories, isPrimary, log);
+        (this.configuration, this.cluster, this.proposer, Repositories, this.isPrimary, this.log) =
+            (configuration, cluster, proposer, repositories, isPrimary, log);
 
     /// <summary>The member's repositories.</summary>
     public RepositoryManager Repositories { get; }
@@ -114,7 +115,8 @@ public sealed partial class BackupManager
         long primaryMs = BootClock.NowMs;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Task<BackupRun> work = Task.Run(() => WorkAsync(run, ending.Token), CancellationToken.None);
-        while (!cancellation.IsCancellationRequested && State.Backups is { Open: { Status: BackupStatus.Running } open } backups && (open.Id, open.Owner) == (run.Id, Self))
+        while (!cancellation.IsCancellationRequested && State.Backups is { Open: { Status: BackupStatus.Running } open } backups
+            && (open.Id, open.Owner) == (run.Id, Self))
         {
             // A primary that is cut off cannot learn that the run has ended. A moment of doubt must not waste hours of work.
             if (run.Target.IsValid || isPrimary()) primaryMs = BootClock.NowMs;
@@ -190,7 +192,8 @@ public sealed partial class BackupManager
         if (state.Backups is not { } backups || Repositories.Settings is not { Repository: { } repository } settings) return null;
         await Repositories.InstallAsync(repository, cancellation);
         string? gap = await ArchiveAudit.FindGapAsync(settings, state, cancellation);
-        if (gap is not null) await ProposeAsync(backups, new(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = gap }, cancellation);
+        if (gap is not null)
+            await ProposeAsync(backups, new(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = gap }, cancellation);
         return gap;
     }
 

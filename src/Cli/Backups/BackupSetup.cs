@@ -38,6 +38,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             int existing = (await StepAsync("read", repository, members, cancellation))[0].Backups;
             if (existing > 0 && former?.Location != repository.Location)
                 Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
+            if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
+                Confirm("The present repository is encrypted, but the new options have no repo1-cipher-pass.");
             if (needsRestart) Confirm("Archiving needs a rolling restart, which disconnects the clients once.");
             await StepAsync("create", repository, [.. members.Where(member => member.Name == view.Leader!.Name)], cancellation);
             if (needsRestart) await RestartAsync(view, cancellation);
@@ -94,6 +96,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         });
     }
 
+    private static bool IsEncrypted(string? options) => options?.Contains("repo1-cipher-pass=", StringComparison.Ordinal) == true;
+
     private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, long retention)
     {
         SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{retention}", SettingScalarKind.Number)));
@@ -120,10 +124,12 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
 
     private async Task<RepositoryResponse[]> StepAsync(string step, BackupRepository repository, (string Name, Uri Api)[] asked, CancellationToken cancellation)
     {
-        RepositoryResponse[] answers = await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, new(step, repository.Name), StepLimit, cancellation)));
+        RepositoryResponse[] answers =
+            await Task.WhenAll(asked.Select(member => backups.StepAsync(member.Api, new(step, repository.Name), StepLimit, cancellation)));
         string[] problems =
         [
-            .. asked.Zip(answers).Where(static pair => pair.Second.Problem is not null).GroupBy(static pair => pair.Second.Problem, static pair => pair.First.Name)
+            .. asked.Zip(answers).Where(static pair => pair.Second.Problem is not null)
+                .GroupBy(static pair => pair.Second.Problem, static pair => pair.First.Name)
                 .Select(static same => $"  {string.Join(", ", same)}: {same.Key}."),
         ];
         return problems.Length == 0 ? answers

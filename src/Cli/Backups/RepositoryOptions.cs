@@ -59,7 +59,8 @@ internal sealed partial class RepositoryOptions(string name, string description)
         if (path is null) return [];
         List<ConfigurationProblem> problems = [];
         string? text = path == "-" ? ConfigurationText.Read(terminal.Input, "standard input", problems) : ConfigurationText.Read(path, problems);
-        return text?.TrimStart('\uFEFF').ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries) ?? throw new CliException(string.Join('\n', problems), 2);
+        return text?.TrimStart('\uFEFF').ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries)
+            ?? throw new CliException(string.Join('\n', problems), 2);
     }
 
     /// <summary>The messages never repeat the line, which can contain a credential.</summary>
@@ -76,7 +77,8 @@ internal sealed partial class RepositoryOptions(string name, string description)
     {
         (options["repo1-type"], options["repo1-s3-bucket"]) = ("s3", bucket);
         bool needsKeys = options.GetValueOrDefault("repo1-s3-key-type", "shared") == "shared";
-        foreach ((string option, string variable) in S3Needs.Where(need => !options.ContainsKey(need.Option) && (needsKeys || !PgBackRest.IsSecret(need.Option))))
+        foreach ((string option, string variable) in
+            S3Needs.Where(need => !options.ContainsKey(need.Option) && (needsKeys || !PgBackRest.IsSecret(need.Option))))
         {
             string value = Environment.GetEnvironmentVariable(variable) ?? (Console.IsInputRedirected
                 ? throw new CliException($"S3 needs the option {option}. Pass it with --options-file, or set {variable}.", 2)

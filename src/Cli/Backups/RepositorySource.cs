@@ -85,7 +85,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
             RecoveryConf = ServerParameters.None.Add("restore_command", fetch).Add("recovery_target_timeline", $"{plan.Timeline}"),
         };
         if (choice.Time is not null) method = method with { RecoveryConf = method.RecoveryConf.Add(target.Parameter, target.Value) };
-        PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson)) with { CustomBootstrap = method };
+        PostgresSettings settings =
+            AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson)) with { CustomBootstrap = method };
         string log = Path.Combine(settings.StateDirectory, "recovery.log");
 
         using var interrupted = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -95,7 +96,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
             interrupted.Cancel();
         }
         using PosixSignalRegistration keyboard = PosixSignalRegistration.Create(PosixSignal.SIGINT, Interrupt),
-            termination = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt), hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
+            termination = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Interrupt),
+            hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Interrupt);
         BootstrapResult result = await user.RunAsync(async () =>
         {
             StateDirectory.Prepare(settings.StateDirectory);

@@ -53,7 +53,10 @@ public sealed class ClusterDiscovery(IReadOnlyDictionary<string, string> environ
             var isTls = options.Insecure || ctl.Insecure || ctl.CaCert is not null || ctl.CertFile is not null;
             // A given address can be a proxy or a name that the certificates lack, so it keeps its scheme unless TLS is required.
             if (ctl.Managed is { Mode: TlsMode.Verified } managed) ctl = ctl with { Managed = managed with { Mode = TlsMode.Offered } };
-            return file with { Ctl = ctl, Urls = Addresses(given, isTls),
+            return file with
+            {
+                Ctl = ctl,
+                Urls = Addresses(given, isTls),
                 Origin = ""
             };
         }

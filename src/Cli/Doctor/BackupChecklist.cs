@@ -19,7 +19,8 @@ internal static class BackupChecklist
         IEnumerable<Task<Finding>> archives = view.Members
             .Where(member => member.State is "running" or "streaming" && (backups.Enabled || member == view.Leader) && ClusterView.Api(member) is not null)
             .Select(async member => Of("archive", "the WAL archive is readable, and no file was found missing", Warning,
-                (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with { Node = member.Name });
+                (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with
+            { Node = member.Name });
         return
         [
             new("backups", backups is { Enabled: true, Problems: [] } ? Ok : Warning, backups.Summary),

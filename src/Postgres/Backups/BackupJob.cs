@@ -97,10 +97,12 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     {
         if (ShellWords.Split(command) is not [var file, .. var arguments]) throw new IOException($"{key} has an unclosed quote");
         Begin($"running {key}");
+        // Debian has programs such as pg_amcheck only in the directory of their version.
+        if (!file.Contains('/') && settings.Binary(file) is ['/', ..] own && File.Exists(own)) file = own;
         ChildSpec spec = ChildSpec.OfUser(file, arguments) with { Environment = variables, Progress = limit, WritesTo = MarkOf(settings) };
         ToolResult result = await Tool.RunAsync(spec, onLine: log, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
-        if (!result.IsSuccess) throw new IOException($"{key} failed ({result.Error ?? $"{result.Exit}"}); its output is in the agent's log on {settings.Name}");
+        if (!result.IsSuccess) throw new IOException($"{key} failed: {result.Error ?? $"{result.Exit}; its output is in the agent's log on {settings.Name}"}");
     }
 
     /// <summary>The mark differs from the data directory's, so that no stop of PostgreSQL waits for a backup.</summary>

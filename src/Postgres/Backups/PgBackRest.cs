@@ -81,7 +81,8 @@ public sealed partial class PgBackRest(BackupRepository repository)
         await RunAsync(Spec(["--output=json", "--log-level-console=off", "--log-level-stderr=error", "info"], stanza), line => json.Append(line), cancellation);
         try
         {
-            return RepositoryContents.Parse(json.ToString(), Mask);
+            // With a wrong passphrase, the error quotes binary data without escaping it.
+            return RepositoryContents.Parse(string.Concat(json.ToString().Where(static letter => letter is >= ' ' and <= '~')), Mask);
         }
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {

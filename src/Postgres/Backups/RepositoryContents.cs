@@ -50,7 +50,8 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
     {
         JsonElement stanza = JsonElement.Parse(json)[0], status = stanza.GetProperty("repo")[0].GetProperty("status");
         if (status.GetProperty("code").GetInt32() == Unreadable)
-            throw new IOException($"pgBackRest cannot read the repository: {mask(status.GetProperty("message").GetString()!)}");
+            throw new IOException($"pgBackRest cannot read the repository: {mask(status.GetProperty("message").GetString()!)}. "
+                + "If it is encrypted, --options-file must have its repo1-cipher-pass");
         JsonElement[] systems = [.. stanza.GetProperty("db").EnumerateArray()];
         return new(systems.Length > 0, [.. stanza.GetProperty("backup").EnumerateArray().Select(backup => Read(backup, systems))],
             stanza.GetProperty("archive").EnumerateArray().Select(static archive => archive.GetProperty("max").GetString()).LastOrDefault());

@@ -32,7 +32,7 @@ public static class BackupHealth
         if (results.LastOrDefault(static run => run.IsBackup) is { Status: not BackupStatus.Succeeded } backup)
             yield return new("backup.failed", $"the {backup.Describe()}; remove the cause, and run 'patroni-raft backup now'");
         if (results.LastOrDefault(static run => run.Kind == BackupKind.Verify) is { Status: not BackupStatus.Succeeded } verification)
-            yield return new("verify.failed", $"the {verification.Describe()}; after a repair or a new full backup, run 'patroni-raft backup verify'");
+            yield return new("verify.failed", $"the {verification.Describe()}; when the cause is removed, run 'patroni-raft backup verify'");
         else if (IsOverdue(backups.LastVerified, 32 * DayMs, settings.VerifySchedule))
             yield return new("verify.overdue", "a verification is overdue; run 'patroni-raft backup verify', and check backup.verify_schedule");
 

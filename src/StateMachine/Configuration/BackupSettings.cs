@@ -57,7 +57,7 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         {
             if (schedule is null) continue;
             if (!Classic().IsMatch(schedule) || Next(schedule, 0) is null)
-                Refuse(key, "must be a cron schedule that occurs, such as '30 1 * * *', and can restrict only one of day and weekday");
+                Refuse(key, "must be a valid minute, hour, day, month and weekday in cron's format, such as '30 1 * * *'; the day or the weekday must be *");
             else if (!read.IsOn) Refuse(key, "needs a backup tool; run 'patroni-raft backup setup', or set backup.command");
         }
     }

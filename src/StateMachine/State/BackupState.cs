@@ -95,7 +95,7 @@ public sealed record BackupRun(BackupKind Kind, BackupCause Cause, NodeName Owne
     /// <summary>The run in one sentence, without a final period.</summary>
     public string Describe() => $"{Title} on {Owner} " + Status switch
     {
-        BackupStatus.Requested or BackupStatus.Running => "is running",
+        BackupStatus.Requested or BackupStatus.Running => Kind == BackupKind.Verify && !Target.IsValid ? "is being prepared" : "is running",
         BackupStatus.Succeeded => $"succeeded in {TimeText.Span(ChangedUnixMs - StartedUnixMs)}",
         BackupStatus.Failed or BackupStatus.Unrestorable => "failed",
         _ => $"was {NameText.Words(Status)}",

@@ -21,6 +21,8 @@ public sealed class DirectoryRepositoryTests
         Assert.Empty(Directory.GetFiles(b.RaftDirectory, "*.options", SearchOption.AllDirectories));
 
         await cluster.SetUpAsync(b, "--repo", repository, "--options-file", options);
+        foreach (string place in new[] { repository, repository + "-plain" })
+            await cluster.RefusedAsync("repo1-cipher-pass", "backup", "setup", "-c", a.File, "--repo", place);
         Assert.Equal(["main"], Directory.GetDirectories(Path.Combine(repository, "archive")).Select(Path.GetFileName));
         await cluster.MustAsync(["join", token, .. c.Options]);
         Assert.Matches("Cloned .* with pgbackrest", await File.ReadAllTextAsync(c.RaftDirectory + ".log"));
