@@ -56,8 +56,13 @@ public sealed partial class CliDocumentTests
         return text.ToString();
 
         void Section(string heading, Command command) =>
-            text.Append('\n').Append(heading).Append("\n\n```text\n").Append(help.Render(command)).Append("```\n");
+            text.Append('\n').Append(heading).Append("\n\n```text\n")
+                .Append(command == root ? help.Render(command) : HelpOption().Replace(help.Render(command), "")).Append("```\n");
     }
+
+    // Every command has this option, so only the global options list it.
+    [GeneratedRegex(@"(?:\nOptions:\n)?  --help +Show this message and exit\.\n")]
+    private static partial Regex HelpOption();
 
     [GeneratedRegex("^### `([^`]+)`$", RegexOptions.Multiline)]
     private static partial Regex Heading();

@@ -31,6 +31,7 @@ internal static class EndpointReference
                select $"`{key.Key}` | body | {Description(key.Value)}",
         ];
         var responses = operation["responses"]!.AsObject().Where(static status => status.Key is not ("401" or "403"))
+            .Where(static status => Description(status.Value) != "The request is invalid. The body gives the cause.")
             .OrderBy(static status => status.Key, StringComparer.Ordinal)
             .Select(static status => $"{status.Key} | {Description(status.Value)}").ToList();
         return $"### `{request}`\n\n{Cell($"{operation["summary"]} {operation["description"]}")}\n"
