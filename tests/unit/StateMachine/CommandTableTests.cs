@@ -200,6 +200,8 @@ public sealed class CommandTableTests
         (c => new AdvanceOperation(Running(c) - 1, Step, null), StaleVersion, Held),
         (c => new EndOperation(Running(c) - 1, OperationStatus.Failed, "", null), StaleVersion, Held),
         (c => new SetArchiveState(c.Upgraded().State.AppliedIndex, null), StaleVersion, Held),
+        (c => new RecordBackup(c.Upgraded().Accept(new PatchConfig("""{"backup": {"command": "tool"}}""", 0)).Index - 1, new(default, default, B, default)),
+            StaleVersion, Held),
         (c => Upgrade(Before(c)), StaleEpoch, [ClusterPhase.Led]),
         (c => new RaiseGeneration(c.State.Generation, ""), StaleVersion, Enum.GetValues<ClusterPhase>()),
     ];
