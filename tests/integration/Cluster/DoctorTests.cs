@@ -12,7 +12,7 @@ public sealed class DoctorTests
 
     /// <summary>The checks that a cluster on one machine, with the test runner's variables and without systemd or backups, does not pass.</summary>
     private static readonly string[] Unavoidable =
-        ["configuration", "placement", "service", "storage", "postgres-unit", "api-tls", "postgres-tls", "backups"];
+        ["configuration", "placement", "service", "storage", "postgres-unit", "api-tls", "postgres-tls", "backups", "archive"];
 
     [Fact]
     public async Task Each_check_notices_its_fault()
