@@ -65,7 +65,7 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
         if (device is null && Refusal(dynamic, BootClock.NowMs) is not null) return;
         Activate(dynamic);
         if (device is null) return;
-        if (WatchdogRules.TimeoutSeconds(dynamic.TtlMs, wanted.SafetyMarginSeconds) != timeout.Wanted && Adjust(wanted, dynamic) is { } problem)
+        if (WatchdogRules.TimeoutSeconds(dynamic, wanted.SafetyMarginSeconds) != timeout.Wanted && Adjust(wanted, dynamic) is { } problem)
         {
             Say(problem, wanted.Mode);
             return;
@@ -115,7 +115,7 @@ internal sealed partial class WatchdogKeeper(Func<WatchdogSettings> settings, IL
     /// <summary>Brings the timeout into force. A device that cannot have a safe one is closed again, and stopped where it can be.</summary>
     private string? Adjust(WatchdogSettings wanted, DynamicConfiguration dynamic)
     {
-        int seconds = WatchdogRules.TimeoutSeconds(dynamic.TtlMs, wanted.SafetyMarginSeconds);
+        int seconds = WatchdogRules.TimeoutSeconds(dynamic, wanted.SafetyMarginSeconds);
         (int actual, string? problem) = device!.SetTimeout(seconds);
         problem ??= WatchdogRules.WhyUnsafe(dynamic, wanted.SafetyMarginSeconds, actual);
         timeout = (seconds, actual);

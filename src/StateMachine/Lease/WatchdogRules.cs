@@ -16,26 +16,28 @@ public static class WatchdogRules
     public static int TimeoutSeconds(long ttlMs, int safetyMarginSeconds) =>
         (int)((safetyMarginSeconds == HalfOfTtl ? ttlMs / 2 : ttlMs - (safetyMarginSeconds * 1000L)) / 1000);
 
+    /// <summary>The timeout in use. It is shorter if the margin leaves no time for a renewal, as with Patroni's default timings.</summary>
+    public static int TimeoutSeconds(DynamicConfiguration settings, int safetyMarginSeconds) => Math.Min(TimeoutSeconds(settings.TtlMs, safetyMarginSeconds),
+        (int)((settings.TtlMs - settings.RenewalIntervalMs - LeaseTimings.DriftMarginMs(settings.TtlMs)) / 1000));
+
     /// <summary>Why a watchdog cannot be used with these settings, or null when it can.</summary>
     /// <param name="settings">Dynamic settings.</param>
     /// <param name="safetyMarginSeconds"><c>watchdog.safety_margin</c>.</param>
     public static string? WhyUnusable(DynamicConfiguration settings, int safetyMarginSeconds)
     {
-        int timeout = TimeoutSeconds(settings.TtlMs, safetyMarginSeconds);
+        int timeout = TimeoutSeconds(settings, safetyMarginSeconds);
         if (timeout < 1) return $"ttl of {settings.TtlMs} ms minus safety_margin of {safetyMarginSeconds} s leaves no time for a watchdog; raise ttl or lower watchdog.safety_margin";
         if (timeout * 1000L < settings.LoopWaitMs) return $"the watchdog timeout of {timeout} s is shorter than loop_wait of {settings.LoopWaitMs} ms; raise ttl or lower loop_wait";
-        return timeout * 1000L + settings.RenewalIntervalMs + LeaseTimings.DriftMarginMs(settings.TtlMs) > settings.TtlMs
-            ? $"the watchdog timeout of {timeout} s plus the lease renewal interval of {settings.RenewalIntervalMs} ms does not fit into ttl of {settings.TtlMs} ms; raise safety_margin"
-            : null;
+        return null;
     }
 
     /// <summary>Why the timeout that a device has taken will not do, or null when it will.</summary>
     /// <param name="settings">Dynamic settings.</param>
     /// <param name="safetyMarginSeconds"><c>watchdog.safety_margin</c>.</param>
-    /// <param name="actualSeconds">What the device made of <see cref="TimeoutSeconds"/>.</param>
+    /// <param name="actualSeconds">What the device made of <see cref="TimeoutSeconds(DynamicConfiguration, int)"/>.</param>
     public static string? WhyUnsafe(DynamicConfiguration settings, int safetyMarginSeconds, int actualSeconds)
     {
-        int wanted = TimeoutSeconds(settings.TtlMs, safetyMarginSeconds);
+        int wanted = TimeoutSeconds(settings, safetyMarginSeconds);
         return WhyUnusable(settings, safetyMarginSeconds)
             ?? (actualSeconds > wanted ? $"the watchdog device uses a timeout of {actualSeconds} s, but must reset the host within {wanted} s; raise ttl or use another device"
             : actualSeconds * 1000L < settings.LoopWaitMs ? $"the watchdog timeout of {actualSeconds} s is shorter than loop_wait of {settings.LoopWaitMs} ms; lower loop_wait or use another device"

@@ -103,11 +103,13 @@ public sealed class ProtectionTests
     [InlineData(3, 0.5, 5, false)]
     [InlineData(3, 0.5, -1, true)]
     [InlineData(10, 2, 9, false)]
-    [InlineData(10, 2, 0, false)]
+    [InlineData(10, 2, 0, true)]
+    [InlineData(30, 10, 5, true)]
     public void Timings_that_cannot_hold_are_refused(double ttl, double loopWait, int margin, bool usable)
     {
         DynamicConfiguration settings = Settings($$"""{"ttl": {{ttl}}, "loop_wait": {{loopWait}}, "retry_timeout": 1}""");
         Assert.Equal(usable, WatchdogRules.WhyUnusable(settings, margin) is null);
+        Assert.True((WatchdogRules.TimeoutSeconds(settings, margin) * 1000) + settings.RenewalIntervalMs < settings.TtlMs);
     }
 
     [Fact]
