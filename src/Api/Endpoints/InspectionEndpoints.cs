@@ -35,7 +35,7 @@ internal static class InspectionEndpoints
             : Task.FromResult<Finding[]>([]);
         bool isReserve = state.Upgrade?.KeptReserve == snapshot.Self;
         (ServerInventory? server, Finding[] findings) =
-            request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, cancellation) : (null, []);
+            request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, CheckLimit, cancellation) : (null, []);
         return new(
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
             [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, [.. findings, .. await afterFailure],
@@ -49,15 +49,15 @@ internal static class InspectionEndpoints
             ? new HostPort(report.Host, report.Port).ToString()
             : null);
 
-    private static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, bool isReserve, CancellationToken cancellation)
+    internal static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, bool isReserve, TimeSpan limit, CancellationToken cancellation)
     {
         try
         {
-            return await Task.Run(() => CheckAsync(node, isReserve, cancellation), cancellation).WaitAsync(CheckLimit, cancellation);
+            return await Task.Run(() => CheckAsync(node, isReserve, cancellation), cancellation).WaitAsync(limit, cancellation);
         }
         catch (TimeoutException)
         {
-            return (null, [new("machine", Finding.Failed, $"the checks did not finish within {CheckLimit.TotalSeconds} s; a disk or PostgreSQL may hang")]);
+            return (null, [new("machine", Finding.Failed, $"the checks did not finish within {limit.TotalSeconds} s; a disk or PostgreSQL may hang")]);
         }
     }
 
