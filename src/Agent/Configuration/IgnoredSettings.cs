@@ -93,12 +93,17 @@ public static partial class IgnoredSettings
         (string key, string parent) = (path[^1], string.Join('.', path[..^1]));
         // A mistake in the raft section can start a second cluster.
         if (path.Length > 1 && (path[0] == "raft" || OwnSections.Contains(path[0]))) return false;
+        // A deployment tool may keep its own data under this name.
+        if (path is ["backup", ..] or ["bootstrap", "dcs", "backup", ..]
+            && document.Section(path[0] == "backup" ? "backup" : Dcs + "backup") is var backup && (backup["command"] ?? backup["repository"]) is null)
+            return true;
         if (problem.Kind != ConfigurationProblemKind.UnknownKey)
         {
             return HasFallback().IsMatch(problem.Path) || Slot().IsMatch(problem.Path) || problem.Kind == ConfigurationProblemKind.NotAllowedHere
                 || (!Protections.Contains(key) && document.Find(problem.Path) is SettingScalar { Text: "" } or SettingList { Items.IsEmpty: true });
         }
-        if (path[0] == "restapi" && key != "cacert" && SecurityWord().IsMatch(key)) return false;
+        if (path[0] == "restapi" && key != "cacert" && SecurityWord().IsMatch(key))
+            return parent == "restapi" && document.Find("restapi.authentication." + key) is not null;
         if (parent.Length == 0 && Protections.Contains(key) && schema.Known("restapi")?.Known(key) is not null)
             return document.Find("restapi." + key) is not null;
         SettingSchema? section = path[..^1].Aggregate((SettingSchema?)schema, static (above, name) => above?.Known(name));

@@ -23,6 +23,12 @@ internal static class PatroniDefaults
             document = Set(document, "postgresql.authentication.superuser.username", Text(Environment.UserName));
         foreach (string section in new[] { "postgresql", "bootstrap.dcs.postgresql" })
         {
+            foreach (string key in new[] { $"{section}.create_replica_methods", $"{section}.create_replica_method" })
+            {
+                if (document.Find(key) is not SettingMap methods) continue;
+                warnings.Add(IgnoredSettings.Ignored(new(key, "should be a list", default, methods.Line, methods.Source), "only the names are used"));
+                document = Set(document, key, new SettingList([.. methods.Entries.Select(static entry => Text(entry.Key))]));
+            }
             foreach (string method in MethodsOf(document.Section("postgresql")).Concat(MethodsOf(document.Section("bootstrap.dcs.postgresql"))))
             {
                 if (document.Section(section)[method] is SettingMap options && options["command"] is null && PostgresqlSchema.Section.Known(method) is null)

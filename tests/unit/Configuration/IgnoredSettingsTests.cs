@@ -14,6 +14,8 @@ public sealed class IgnoredSettingsTests : IDisposable
 
     [Theory]
     [InlineData("bootstrap.dcs.pg_cluster=x")]
+    [InlineData("bootstrap.dcs.backup=true")]
+    [InlineData("bootstrap.dcs.backup.schedule=nightly")]
     [InlineData("bootstrap.dcs.use_pg_rewind=true")]
     [InlineData("bootstrap.dcs.pg_hba=[host all all all md5]")]
     [InlineData("bootstrap.dcs.postgresql.wal_level=replica")]
@@ -57,6 +59,17 @@ public sealed class IgnoredSettingsTests : IDisposable
     [InlineData("tags.nofailover=maybe")]
     public void Mistake_that_turns_off_a_protection_is_refused(string setting) =>
         Assert.Equal(setting.Split('=')[0], Assert.Single(files.Load(Minimal, set: [setting]).Problems).Path);
+
+    [Theory]
+    [InlineData("postgresql.create_replica_methods={basebackup: {checkpoint: fast}}")]
+    [InlineData("bootstrap.dcs.postgresql.create_replica_method={basebackup: {checkpoint: fast}}")]
+    [InlineData("restapi.password=stray")]
+    public void Misplaced_setting_that_changes_nothing_is_a_warning(string setting)
+    {
+        ConfigurationResult result = files.Load(Minimal, set: ["restapi.authentication={username: a, password: b}", setting]);
+        Assert.Empty(result.Problems);
+        Assert.Equal(setting.Split('=')[0], Assert.Single(result.Warnings).Path);
+    }
 
     [Fact]
     public void Invalid_slot_is_omitted_whole()
