@@ -38,6 +38,7 @@ public sealed class DirectoryRepositoryTests
 
         await Wait.UntilAsync("two quorum standbys", async () => (await a.GetAsync("/quorum")).Status == 200 && (await b.GetAsync("/quorum")).Status == 200);
         await c.ArchiveRowAsync();
+        Assert.Equal("", await cluster.WarningsAsync(c));
         tool = await SuspendBackupAsync(c, () => cluster.SetAsync(c, "backup.schedule='* * * * *'"));
         await c.CrashAsync();
         ProcessControl.Signal(-tool, ProcessControl.SigKill);
@@ -50,6 +51,7 @@ public sealed class DirectoryRepositoryTests
         await primary.ArchiveRowAsync();
         Assert.Contains($"verification on {replica.Name} succeeded", (await cluster.BackupAsync(primary, "verify")).Output);
         Assert.Equal("3\n", await File.ReadAllTextAsync($"{cluster.Root}/count"));
+        Assert.DoesNotContain("full backup", await cluster.WarningsAsync(primary));
         Assert.Equal(1, (await Shell.RunAsync("grep", ["-rlF", "--exclude-dir=pgbackrest", Secret, a.RaftDirectory, a.RaftDirectory + ".log"])).ExitCode);
     });
 
