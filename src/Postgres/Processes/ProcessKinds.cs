@@ -51,8 +51,16 @@ internal static class ProcessKinds
         if (error == 0) error = LaunchMark.Read(pid, out found);
         // A server that no agent started has no mark, but it exports this variable to archive_command and restore_command (set_pglocale_pgservice).
         if (error == 0 && !found) error = table.Contains(pid, "/environ"u8, "PGSYSCONFDIR="u8, out found);
+        if (!found && MayBeExitingServer(table, pid, buffer)) return ProcessKind.Helper;
         return found ? ProcessKind.Helper : error == 0 ? ProcessKind.Unrelated : InDoubt(table, pid, error);
     }
+
+    /// <summary>
+    /// An exiting server shows no memory and no environment, but can still hold the shared memory and the port that the next server needs.
+    /// Every backend leads a session. The status is read after the memory, because the exit can begin at any moment.
+    /// </summary>
+    private static bool MayBeExitingServer(ProcessTable table, int pid, Span<byte> stat) =>
+        table.Stat(pid, stat) is > 0 and int length && ProcessTable.IsExitingIn(stat[..length]) && ProcessTable.SessionIn(stat[..length]) == pid;
 
     /// <summary>Agents older than <see cref="LaunchMark"/> start these tools as session leaders too, and an upgrade can leave one behind.</summary>
     private static bool IsUnmarkedTool(int pid, ReadOnlySpan<byte> stat)

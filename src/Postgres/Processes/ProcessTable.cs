@@ -181,6 +181,9 @@ internal unsafe class ProcessTable : IDisposable
     /// <summary>The controlling terminal, 0 for none.</summary>
     internal static int TerminalIn(ReadOnlySpan<byte> stat) => (int)Field(stat, 4);
 
+    /// <summary>Whether the kernel is releasing the resources of the process (PF_EXITING).</summary>
+    internal static bool IsExitingIn(ReadOnlySpan<byte> stat) => (Field(stat, 6) & 4) != 0;
+
     /// <summary>For how long it has computed, itself and the kernel for it, in clock ticks.</summary>
     internal static long TicksIn(ReadOnlySpan<byte> stat) => Field(stat, 11) + Field(stat, 12);
 

@@ -25,6 +25,7 @@ public sealed class UnmarkedServerTests
         // The shell ends at once, so nothing but its environment ties the command to the server.
         await instance.SqlAsync("COPY (SELECT 1) TO PROGRAM 'cat >/dev/null; sleep 600 >/dev/null 2>&1 &'");
         await Wait.UntilAsync("the orphaned command", () => instance.Controller.Scan().All.Any(static process => process.Command == "sleep"));
+        int[] commands = [.. instance.Controller.Scan().All.Where(static process => process.Command == "sleep").Select(static process => process.Pid)];
         // A stopped backend cannot notice the end of its postmaster.
         await using Npgsql.NpgsqlConnection session = await instance.ConnectAsync();
         ProcessControl.Signal(session.ProcessID, ProcessControl.SigStop);
@@ -33,7 +34,9 @@ public sealed class UnmarkedServerTests
 
         Assert.Contains(instance.Controller.Scan().All, process => process.Pid == session.ProcessID && process.IsServer);
         Assert.NotNull(instance.Controller.Fence(TimeSpan.FromSeconds(60)).Proof);
-        Assert.Empty(ProcessControl.WorkingIn(instance.Settings.DataDir));
+        // The killed command can still be exiting. It holds nothing of the server.
+        Assert.Empty(ProcessControl.WorkingIn(instance.Settings.DataDir).Except(commands));
+        await Wait.UntilAsync("the end of the command", () => ProcessControl.WorkingIn(instance.Settings.DataDir).Count == 0);
     }
 
     private static async Task<Process> StartRenamedAsync(TestInstance instance, params string[] mode)

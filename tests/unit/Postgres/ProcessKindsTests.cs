@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Processes;
 using Xunit;
 
@@ -104,6 +105,27 @@ public sealed class ProcessKindsTests : IDisposable
         fence.Strike(null, 0);
         Assert.Equal(before, GC.GetAllocatedBytesForCurrentThread());
         Assert.NotEqual(0, table.Reads);
+    }
+
+    [Fact]
+    public async Task An_exiting_process_counts_as_a_possible_server_until_it_has_left_the_directory()
+    {
+        // The parent never reaps its child, so the child stays in the last state of its exit, without memory or environment.
+        string pidFile = Path.Combine(root, "pid");
+        children.Add(ChildProcess.Start(new()
+        {
+            File = "/bin/sh", Arguments = ["-c", $"(cd {Data}; exec setsid {Unmarked} sleep 600) & echo $! >{pidFile}; exec sleep 600"],
+            WorkingDirectory = root, LogFile = "/dev/null",
+        }).Item1!);
+        Assert.True(SpinWait.SpinUntil(() => ProcFs.ReadStat(children[0].Pid) is { Command: "sleep" }, Limit));
+        int pid = int.Parse(await File.ReadAllTextAsync(pidFile));
+        Assert.True(SpinWait.SpinUntil(() => ProcFs.ReadStat(pid) is { Command: "sleep", State: 'S' }, Limit));
+        ProcessKind running = ProcessKinds.Of(table, pid);
+
+        Assert.Equal(0, Libc.Kill(pid, Libc.SigKill));
+        Assert.True(SpinWait.SpinUntil(() => ProcFs.ReadStat(pid) is { State: 'Z' }, Limit));
+        Assert.Equal((ProcessKind.Unrelated, ProcessKind.Helper), (running, ProcessKinds.Of(table, pid)));
+        Assert.NotNull(controller.VerifyStopped());
     }
 
     private static void AssertEnds(ChildProcess child) => Assert.True(child.Exited.Wait(Limit));
