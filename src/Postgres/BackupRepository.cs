@@ -1,5 +1,6 @@
 using System.Text;
 using Patroni.Raft.StateMachine.Values;
+using static Patroni.Raft.Postgres.Processes.ShellWords;
 
 namespace Patroni.Raft.Postgres;
 
@@ -68,6 +69,4 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
             ? settings.RecoveryConf
             : settings.RecoveryConf.SetItem("restore_command", RestoreCommand),
     };
-
-    private static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
 }

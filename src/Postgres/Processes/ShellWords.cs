@@ -5,6 +5,9 @@ namespace Patroni.Raft.Postgres.Processes;
 /// <summary>Splits a configured command line into words as a POSIX shell would, without expanding anything and without a shell.</summary>
 internal static class ShellWords
 {
+    /// <summary>Makes one word of a text, for a shell and for <see cref="Split"/>.</summary>
+    internal static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
+
     /// <summary>The words; null when a quote is not closed or there is no word.</summary>
     internal static List<string>? Split(string text)
     {

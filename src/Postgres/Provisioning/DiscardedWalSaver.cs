@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
+using static Patroni.Raft.Postgres.Processes.ShellWords;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
@@ -171,8 +172,6 @@ public sealed partial class DiscardedWalSaver(PostgresSettings settings, ILogger
     }
 
     private static long Now() => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
-
-    private static string Quote(string path) => $"'{path.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Discarding the diverged WAL of {DataDir} after {Fork} on "
         + "timeline {Timeline}. It contains {Commits} commit records that the current leader does not have; {Copy}")]

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
+using static Patroni.Raft.Postgres.Processes.ShellWords;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 
@@ -70,8 +71,6 @@ internal static partial class RestoreCommand
         string line = Expand(command, name, destination);
         return Tool.RunAsync(new() { File = "/bin/sh", Arguments = ["-c", line], WorkingDirectory = dataDir }, limit, cancellation: cancellation);
     }
-
-    private static string Quote(string word) => $"'{word.Replace("'", @"'\''")}'";
 
     [GeneratedRegex("^([0-9A-F]{24}) ([0-9]{1,3})$", RegexOptions.Multiline)]
     private static partial Regex Request();
