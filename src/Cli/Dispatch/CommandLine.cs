@@ -156,6 +156,8 @@ public static class CommandLine
         if (parsed.UnmatchedTokens.FirstOrDefault() is { } unmatched)
         {
             return unmatched.StartsWith('-') ? NoSuchOption(command, unmatched)
+                : command.Subcommands.Any(static verb => verb.Name == "run") && Path.GetExtension(unmatched) is ".yml" or ".yaml" or ".json"
+                    ? $"No such command '{unmatched}'; to start an agent, run '{ProgramName.Product} run {unmatched}'"
                 : command.Subcommands.Count > 0 ? $"No such command '{unmatched}'{DidYouMean(unmatched, command.Subcommands.Select(c => c.Name))}"
                 : $"Got unexpected extra argument ({unmatched})";
         }

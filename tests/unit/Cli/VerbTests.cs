@@ -42,6 +42,7 @@ public sealed class VerbTests : IAsyncLifetime
 
     [Theory]
     [InlineData("lst", "Error: No such command 'lst'; did you mean list?\nTry 'patroni-raft --help' for help.\n")]
+    [InlineData("a.yml", "Error: No such command 'a.yml'; to start an agent, run 'patroni-raft run a.yml'\nTry 'patroni-raft --help' for help.\n")]
     [InlineData("list --extendet", "Error: No such option: --extendet; did you mean --extended?\nTry 'patroni-raft list --help' for help.\n")]
     [InlineData("list -f xml", "Try 'patroni-raft list --help' for help.\n")]
     [InlineData("raft add", "Try 'patroni-raft raft add --help' for help.\n")]
