@@ -176,8 +176,7 @@ public sealed partial class BackupManager
             string? awaited = configuration.Current.Postgresql!.Upgrade.AwaitedHook is not null ? "the archive to be prepared for the new major version"
                 : settings.Repository is not null && await ArchiveAudit.ShowAsync(settings, "archive_command", cancellation) != settings.Parameters["archive_command"]
                     ? "PostgreSQL to load the new archive_command"
-                : !run.IsBackup && ArchiveState.Of(State) is { } archive && (archive.Timeline != State.LatestPromotion?.Timeline || !archive.Backlog().IsEmpty)
-                    ? "the WAL of the former primary to be archived"
+                : BackupRules.AwaitsFormerWal(State, run) ? "the WAL of the former primary to be archived"
                 : null;
             if (awaited is null) return;
             progress = $"waiting for {awaited}";

@@ -37,8 +37,8 @@ public static class ArchiveAudit
         string? text = archive.Timeline.Value == 1 ? ""
             : DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(archive.Timeline)));
         if (text is null || TimelineHistory.Parse(archive.Timeline, text) is not { } history) return null;
-        WalSet missing = BackupRules.NeededWal(first.First, history.Forks, archive.Timeline, archive.SegmentBytes) - archive.Where(static _ => true)
-            - await tool.ListWalAsync(newest with { SegmentBytes = archive.SegmentBytes }, cancellation);
+        WalSet missing = BackupRules.ExpectedWal(first.First, history.Forks, archive)
+            - await tool.ListWalSinceAsync(newest with { SegmentBytes = archive.SegmentBytes }, cancellation);
         return missing.IsEmpty ? null
             : $"the archive lacks WAL {missing.Ranges[0].Describe(archive.SegmentBytes)}, so a recovery from the backup {newest.Label} ends there";
     }

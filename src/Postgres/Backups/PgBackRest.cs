@@ -10,6 +10,7 @@ namespace Patroni.Raft.Postgres.Backups;
 /// <summary>Runs pgBackRest for a repository. Every failure is an <see cref="IOException"/> whose message contains no credential.</summary>
 public sealed partial class PgBackRest(BackupRepository repository)
 {
+    private const int ParallelListings = 8;
     private static readonly Version Oldest = new(2, 41);
 
     // With resume, a new primary could continue a backup to which the old primary still writes.
@@ -91,17 +92,19 @@ public sealed partial class PgBackRest(BackupRepository repository)
     }
 
     /// <summary>The archived WAL files of a backup's database system.</summary>
-    public async Task<WalSet> ListWalAsync(StoredBackup backup, CancellationToken cancellation)
+    public Task<WalSet> ListWalAsync(StoredBackup backup, CancellationToken cancellation) => ListWalAsync(backup, "", null, cancellation);
+
+    /// <summary>The history files, and at least the segments from a backup on. The directories of older WAL, which can number thousands, are not read.</summary>
+    public async Task<WalSet> ListWalSinceAsync(StoredBackup backup, CancellationToken cancellation)
     {
-        List<SegmentRange> found = [];
-        await RunAsync(Spec(["--recurse", "repo-ls", $"archive/{repository.Stanza}/{backup.ArchiveId}"]), line =>
+        List<string> directories = [];
+        WalSet found = await ListWalAsync(backup, "", directories, cancellation);
+        // A directory has the first 16 digits of its segments as its name.
+        foreach (string[] some in directories.Where(name => string.CompareOrdinal(name, backup.FirstSegment[..16]) >= 0).Chunk(ParallelListings))
         {
-            if (line.EndsWith(".tmp", StringComparison.Ordinal)) return;
-            if (SegmentRange.Parse(Path.GetFileName(line).Split('-')[0], backup.SegmentBytes) is not { } file) return;
-            if (found is [.., var last] && (last.Timeline, last.End) == (file.Timeline, file.First)) found[^1] = last with { End = file.End };
-            else found.Add(file);
-        }, cancellation);
-        return new(found);
+            foreach (WalSet part in await Task.WhenAll(some.Select(name => ListWalAsync(backup, name, null, cancellation)))) found += part;
+        }
+        return found;
     }
 
     /// <summary>Runs a command on the cluster's stanza, or on another one, and returns the output.</summary>
@@ -125,6 +128,22 @@ public sealed partial class PgBackRest(BackupRepository repository)
         if (result.IsSuccess) return result.Output;
         throw new IOException(result.TimedOut ? $"{result.Error}; check whether the repository {repository.Location} responds"
             : $"pgBackRest failed: {Mask(Error().Match(result.Output) is { Success: true } error ? error.Value : result.Describe())}");
+    }
+
+    /// <summary>Lists a directory of the archive. With <paramref name="subdirectories"/>, their names are collected instead of their files.</summary>
+    private async Task<WalSet> ListWalAsync(StoredBackup backup, string directory, List<string>? subdirectories, CancellationToken cancellation)
+    {
+        List<SegmentRange> found = [];
+        string[] command = ["repo-ls", Path.Join("archive", repository.Stanza, backup.ArchiveId, directory)];
+        await RunAsync(Spec(subdirectories is null ? ["--recurse", .. command] : command), line =>
+        {
+            if (line.Length == 16 && line.All(char.IsAsciiHexDigitUpper)) subdirectories?.Add(line);
+            if (line.EndsWith(".tmp", StringComparison.Ordinal)) return;
+            if (SegmentRange.Parse(Path.GetFileName(line).Split('-')[0], backup.SegmentBytes) is not { } file) return;
+            if (found is [.., var last] && (last.Timeline, last.End) == (file.Timeline, file.First)) found[^1] = last with { End = file.End };
+            else found.Add(file);
+        }, cancellation);
+        return new(found);
     }
 
     [GeneratedRegex("-(key|secret|token|pass|passphrase|account|role)$")]

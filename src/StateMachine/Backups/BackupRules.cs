@@ -78,6 +78,19 @@ public static class BackupRules
     /// <summary>Whether a replica that starts from the newest backup can reach the primary.</summary>
     public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false };
 
+    /// <summary>Whether a run must wait, because the WAL that it will replay includes a former primary's unarchived WAL.</summary>
+    public static bool AwaitsFormerWal(ClusterState state, BackupRun run) => !run.IsBackup && ArchiveState.Of(state) is { } archive
+        && (archive.Timeline != state.LatestPromotion?.Timeline || !archive.Backlog().IsEmpty);
+
+    /// <summary>The files that a recovery reads from a first segment on, and that the repository must have by now.</summary>
+    public static WalSet ExpectedWal(long first, IEnumerable<TimelineFork> history, ArchiveState archive)
+    {
+        WalSet unarchived = archive.Where(static _ => true), segments = NeededWal(first, history, archive.Timeline, archive.SegmentBytes) - unarchived;
+        // Without its history file, a recovery does not find a timeline. PostgreSQL archives that file before the timeline's segments.
+        bool hasHistory = archive.Timeline.Value > 1 && segments.Ranges.Any(range => range.Timeline == archive.Timeline);
+        return hasHistory ? segments + new WalSet(SegmentRange.Of(archive.Timeline, 0)) - unarchived : segments;
+    }
+
     /// <summary>The segments that a recovery reads from a first segment on. A timeline ends before the segment in which it was left.</summary>
     public static WalSet NeededWal(long first, IEnumerable<TimelineFork> history, TimelineId timeline, int segmentBytes)
     {

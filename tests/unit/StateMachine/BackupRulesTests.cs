@@ -107,6 +107,15 @@ public sealed class BackupRulesTests
     }
 
     [Theory]
+    [InlineData(5, false)]
+    [InlineData(6, true)]
+    public void The_history_file_is_expected_with_the_first_segment_of_its_timeline(long unarchived, bool isExpected)
+    {
+        ArchiveState archive = new(TestCluster.SystemIdentifier, 1 << 24, new(2), [new(new(new(2), unarchived, SegmentRange.OpenEnd), null, false)], [], 0);
+        Assert.Equal(isExpected, BackupRules.ExpectedWal(3, [TestCluster.Fork(1, 0x500_0010)], archive).Contains(SegmentRange.Of(new(2), 0)));
+    }
+
+    [Theory]
     [InlineData("""{"command": "x", "schedule": "*/5 1,3 * jan-mar MON-FRI"}""", true)]
     [InlineData("""{"command": "x", "schedule": "0 0 30 2 *"}""", false)]
     [InlineData("""{"command": "x", "schedule": "0 0 1 * MON"}""", false)]
