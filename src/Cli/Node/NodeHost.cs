@@ -23,6 +23,7 @@ namespace Patroni.Raft.Cli.Node;
 public static class NodeHost
 {
     private static readonly TimeSpan EndLimit = TimeSpan.FromSeconds(5), Settled = TimeSpan.FromSeconds(5), StuckLook = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan TrimEvery = TimeSpan.FromMinutes(1);
 
     /// <summary>
     /// Threads that the pool starts without hesitation. It begins with one a processor and adds another only after half a second in which nothing moved, so
@@ -51,8 +52,7 @@ public static class NodeHost
         NodeConfiguration node = configuration.Current;
         DescriptorLimit.Raise();
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
-        // Once: what only the start needed is given back to the system.
-        using var trim = new Timer(static _ => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, true, true), null, Settled, Timeout.InfiniteTimeSpan);
+        using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
         using var logging = new NodeLogging(node.Log, node.Name);
         using ILoggerFactory loggers = logging.Loggers;
         using var manager = new ServiceManager();
