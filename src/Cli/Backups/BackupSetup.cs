@@ -31,11 +31,12 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         BackupRepository repository = Prepare(choice, former);
         long kept = retention ?? settings.Backup.Retention;
         long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
+        int existing;
         try
         {
             terminal.Output.WriteLine($"Checking that {string.Join(", ", members.Select(static member => member.Name))} share the repository {choice.Location}.");
             bool needsRestart = (await StepAsync("write", repository, members, cancellation)).Any(static answer => answer.NeedsRestart);
-            int existing = (await StepAsync("read", repository, members, cancellation))[0].Backups;
+            existing = (await StepAsync("read", repository, members, cancellation))[0].Backups;
             if (existing > 0 && former?.Location != repository.Location)
                 Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
             if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
@@ -53,7 +54,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         if (former is null) terminal.Output.WriteLine("Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00.");
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
         // The primary starts the first backup of a new repository by itself.
-        if (repository == former) lastRun = (await backups.ChangeAsync("diff", cancellation)).Id - 1;
+        if (repository == former) lastRun = (await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
     }
 

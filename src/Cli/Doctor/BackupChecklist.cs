@@ -18,7 +18,7 @@ internal static class BackupChecklist
         if (isStandbyCluster) return [new("backups", Ok, backups.Summary)];
         IEnumerable<Task<Finding>> archives = view.Members
             .Where(member => member.State is "running" or "streaming" && (backups.Enabled || member == view.Leader) && ClusterView.Api(member) is not null)
-            .Select(async member => Of("archive", "the WAL archive is readable, and no file was found missing", Warning,
+            .Select(async member => Of("archive", "the WAL archive is readable", Warning,
                 (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with
             { Node = member.Name });
         return

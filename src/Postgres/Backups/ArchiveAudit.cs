@@ -30,8 +30,8 @@ public static class ArchiveAudit
         // pgBackRest lists a backup even if its directory is gone.
         foreach (string label in newest.References.Append(newest.Label))
         {
-            string[] files = (await tool.RunAsync(["repo-ls", $"backup/{settings.Repository!.Stanza}/{label}"], cancellation)).Split('\n');
-            if (!files.Contains("backup.manifest") || !files.Contains("pg_data")) return $"the files of the backup {label} are missing";
+            if (contents.Backups.FirstOrDefault(one => one.Label == label) is not { } part || !await tool.IsCompleteAsync(part, cancellation))
+                return $"files of the backup {label} are missing or truncated";
         }
         if (ArchiveState.Of(state) is not { } archive || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;
         string? text = archive.Timeline.Value == 1 ? ""

@@ -11,6 +11,7 @@ namespace Patroni.Raft.Postgres.Backups;
 public sealed partial class PgBackRest(BackupRepository repository)
 {
     private const int ParallelListings = 8;
+    private const string Manifest = "backup.manifest";
     private static readonly Version Oldest = new(2, 41);
 
     // With resume, a new primary could continue a backup to which the old primary still writes.
@@ -76,20 +77,8 @@ public sealed partial class PgBackRest(BackupRepository repository)
     }
 
     /// <summary>Reads the cluster's stanza, or another one.</summary>
-    public async Task<RepositoryContents> ReadAsync(CancellationToken cancellation, string? stanza = null)
-    {
-        var json = new StringBuilder();
-        await RunAsync(Spec(["--output=json", "--log-level-console=off", "--log-level-stderr=error", "info"], stanza), line => json.Append(line), cancellation);
-        try
-        {
-            // With a wrong passphrase, the error quotes binary data without escaping it.
-            return RepositoryContents.Parse(string.Concat(json.ToString().Where(static letter => letter is >= ' ' and <= '~')), Mask);
-        }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
-        {
-            throw new IOException($"the output of 'pgbackrest info' has an unknown format: {ErrorText.Of(error)}", error);
-        }
-    }
+    public Task<RepositoryContents> ReadAsync(CancellationToken cancellation, string? stanza = null) =>
+        ReadJsonAsync(["info"], stanza, info => RepositoryContents.Parse(info, Mask), cancellation);
 
     /// <summary>The archived WAL files of a backup's database system.</summary>
     public Task<WalSet> ListWalAsync(StoredBackup backup, CancellationToken cancellation) => ListWalAsync(backup, "", null, cancellation);
@@ -107,6 +96,13 @@ public sealed partial class PgBackRest(BackupRepository repository)
         return found;
     }
 
+    /// <summary>Whether the repository has the manifest of a backup, and as many bytes as pgBackRest stored. No file is read.</summary>
+    public Task<bool> IsCompleteAsync(StoredBackup backup, CancellationToken cancellation) =>
+        ReadJsonAsync(["--recurse", "repo-ls", $"backup/{repository.Stanza}/{backup.Label}"], null, files =>
+            files.TryGetProperty(Manifest, out _) && backup.StoredBytes <= files.EnumerateObject().Sum(static file =>
+                !file.Name.StartsWith(Manifest, StringComparison.Ordinal) && file.Value.TryGetProperty("size", out JsonElement size) ? size.GetInt64() : 0),
+            cancellation);
+
     /// <summary>Runs a command on the cluster's stanza, or on another one, and returns the output.</summary>
     public Task<string> RunAsync(string[] arguments, CancellationToken cancellation, string? stanza = null) =>
         RunAsync(Spec(arguments, stanza), null, cancellation);
@@ -123,11 +119,26 @@ public sealed partial class PgBackRest(BackupRepository repository)
 
     internal async Task<string> RunAsync(ChildSpec spec, Action<string>? onLine, CancellationToken cancellation)
     {
-        ToolResult result = await Tool.RunAsync(spec, onLine: onLine, cancellation: cancellation);
+        ToolResult result = await Tool.RunAsync(spec with { NeedsAllOutput = true }, onLine: onLine, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
         if (result.IsSuccess) return result.Output;
         throw new IOException(result.TimedOut ? $"{result.Error}; check whether the repository {repository.Location} responds"
             : $"pgBackRest failed: {Mask(Error().Match(result.Output) is { Success: true } error ? error.Value : result.Describe())}");
+    }
+
+    private async Task<T> ReadJsonAsync<T>(string[] command, string? stanza, Func<JsonElement, T> read, CancellationToken cancellation)
+    {
+        var json = new StringBuilder();
+        await RunAsync(Spec(["--output=json", "--log-level-console=off", "--log-level-stderr=error", .. command], stanza), line => json.Append(line), cancellation);
+        try
+        {
+            // With a wrong passphrase, the error quotes binary data without escaping it.
+            return read(JsonElement.Parse(string.Concat(json.ToString().Where(static letter => letter is >= ' ' and <= '~'))));
+        }
+        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        {
+            throw new IOException($"the output of 'pgbackrest {string.Join(' ', command)}' has an unknown format: {ErrorText.Of(error)}", error);
+        }
     }
 
     /// <summary>Lists a directory of the archive. With <paramref name="subdirectories"/>, their names are collected instead of their files.</summary>

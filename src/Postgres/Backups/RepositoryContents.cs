@@ -21,6 +21,9 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The position at which the backup is consistent.</summary>
     public Lsn End { get; init; }
 
+    /// <summary>The size of its own files in the repository, without the manifest.</summary>
+    public long StoredBytes { get; init; }
+
     /// <summary>The earlier backups that hold some of its files.</summary>
     public IReadOnlyList<string> References { get; init; } = [];
 
@@ -46,9 +49,9 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
     public bool IsAheadOf(TimelineId timeline) => SegmentRange.Parse(LastSegment ?? "", UsualSegmentBytes)?.Timeline > timeline;
 
     /// <exception cref="IOException">The repository cannot be read. pgBackRest exits with 0 in this case.</exception>
-    internal static RepositoryContents Parse(string json, Func<string, string> mask)
+    internal static RepositoryContents Parse(JsonElement info, Func<string, string> mask)
     {
-        JsonElement stanza = JsonElement.Parse(json)[0], status = stanza.GetProperty("repo")[0].GetProperty("status");
+        JsonElement stanza = info[0], status = stanza.GetProperty("repo")[0].GetProperty("status");
         if (status.GetProperty("code").GetInt32() == Unreadable)
             throw new IOException($"pgBackRest cannot read the repository: {mask(status.GetProperty("message").GetString()!)}. "
                 + "If it is encrypted, --options-file must have its repo1-cipher-pass");
@@ -76,6 +79,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             References = backup.GetProperty("reference") is { ValueKind: JsonValueKind.Array } labels
                 ? [.. labels.EnumerateArray().Select(static label => label.GetString()!)]
                 : [],
+            StoredBytes = backup.GetProperty("info").GetProperty("repository").GetProperty("delta").GetInt64(),
             IsFull = backup.GetProperty("type").ValueEquals("full"),
             IsExtra = Note(ExtraKey) is not null,
         };

@@ -29,6 +29,9 @@ internal sealed record ChildSpec
     internal ProgressLimit? Progress { get; init; }
     /// <summary>The data directory that a user's command writes to (<see cref="WriterMark"/>), or null.</summary>
     internal string? WritesTo { get; init; }
+
+    /// <summary>Whether a success waits for the end of the output, because a part of a listing would be taken for the whole.</summary>
+    internal bool NeedsAllOutput { get; init; }
     /// <summary>The mark that it gets before it can read its <see cref="Input"/>, or null.</summary>
     internal ArchiveMark? Archives { get; init; }
     /// <summary>Runs after a failure, before <see cref="Tool"/> kills the marked processes that the program has left behind.</summary>

@@ -59,7 +59,7 @@ internal static class Tool
                 ProcessExit exit = await child.Exited.WaitAsync(limit.Token);
                 if (exit.IsSuccess) mark?.Release();
                 else await KillLeftoversAsync(spec, mark);
-                await RestAsync(output);
+                await (spec.NeedsAllOutput && exit.IsSuccess ? output.WaitAsync(limit.Token) : RestAsync(output));
                 return new(exit, output.IsCompletedSuccessfully ? output.Result : "", null);
             }
             catch (OperationCanceledException)
