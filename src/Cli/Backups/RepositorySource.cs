@@ -103,7 +103,11 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
             StateDirectory.Prepare(settings.StateDirectory);
             new PgBackRest(repository).Configure(settings.DataDir);
             var controller = new InstanceController(settings.DataDir, settings.Binary("postgres"), log, NullLogger<InstanceController>.Instance);
-            var bootstrap = new Bootstrap(settings, controller, NullLogger<Bootstrap>.Instance) { Stalled = terminal.Error.WriteLine };
+            var bootstrap = new Bootstrap(settings, controller, NullLogger<Bootstrap>.Instance)
+            {
+                Stalled = terminal.Error.WriteLine,
+                CopyWarning = warning => terminal.Error.WriteLine($"Warning: {warning}."),
+            };
             BootstrapResult ended = await bootstrap.RunAsync(interrupted.Token);
             return MustReachEnd && ended is BootstrapResult.Done done && plan.WhyIncomplete(settings.DataDir, done.Control.CheckpointTimeline) is { } early
                 ? bootstrap.Abandon(early)
@@ -115,7 +119,8 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
                 + (failed.MovedTo is null ? "" : $"You can delete the incomplete data in {failed.MovedTo}. ")
                 + "Repeat the command after a repair, with an earlier --to, or with --accept-data-loss to stop at damaged WAL.");
         }
-        terminal.Output.WriteLine("The new cluster does not write to the repository. After the other nodes have joined, run 'patroni-raft backup setup'.");
+        terminal.Output.WriteLine("The new cluster does not write to the repository, and any subscriptions are disabled. "
+            + "After the other nodes have joined, run 'patroni-raft backup setup'.");
     }
 
     public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();

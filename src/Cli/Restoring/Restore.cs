@@ -180,6 +180,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             return;
         }
 
+        if (await copy.RecoverAsync(note, cancellation) is { } unusable) throw new CliException($"{unusable}. Nothing has changed");
+        foreach (string warning in await AskPostgresAsync(() => copy.WarningsAsync(copy.Note!, cancellation))) terminal.Error.WriteLine($"Warning: {warning}.");
         Confirm("Are you sure?");
         if (await copy.FinishAsync(keptAt, cancellation) is { } problem)
         {

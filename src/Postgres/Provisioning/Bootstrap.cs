@@ -47,6 +47,12 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     /// <inheritdoc cref="ProgressLimit.Report"/>
     public Action<string>? Stalled { get; init; }
 
+    /// <summary>
+    /// Set for the copy of a cluster that may still run, and receives the warnings about its data. Subscriptions are then disabled, because they would
+    /// take changes away from that cluster.
+    /// </summary>
+    public Action<string>? CopyWarning { get; init; }
+
     /// <summary>Runs it. Cancelling kills what runs and moves the directory away.</summary>
     public async Task<BootstrapResult> RunAsync(CancellationToken cancellation = default)
     {
@@ -196,6 +202,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
             bool recovers = role is ConfiguredRole.Recovery;
             bool restores = SignalFiles.HasRecovery(settings.DataDir);
             ImmutableArray<string> options = configuration.PrivateCommandLine(socket, control);
+            if (CopyWarning is not null) options = options.Add("--max_logical_replication_workers=0");
             LaunchResult launch = controller.Launch(
                 new(LaunchMode.Private, Epoch.None, recovers ? [.. options, .. ServerConfiguration.RecoveryOptions] : options));
             if (launch is not LaunchResult.Launched launched) return ((LaunchResult.Refused)launch).Reason;
@@ -206,6 +213,11 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
                 return $"the new cluster did not start: {unready}";
             await using LocalServer server = LocalServer.InPrivate(socket, settings);
             await Users.CreateAsync(server, settings, cancellation);
+            if (CopyWarning is not null)
+            {
+                (await RestoreWarnings.ReadAsync(server, cancellation)).ForEach(CopyWarning);
+                await server.ScalarAsync(RestoreWarnings.DisableSubscriptions, cancellation);
+            }
             return await RunPostBootstrapAsync(socket, cancellation)
                 ?? (configuration.Write(new ConfiguredRole.Primary(), control.MajorVersion) as ConfigurationWrite.Refused)?.Reason;
         }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
@@ -29,11 +30,18 @@ public sealed partial class RestoredCopy
     /// <param name="cancellation">Kills what runs.</param>
     public async Task<string?> MakeAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
+        // A restore can take hours, and the repository already knows the version.
+        if (settings.Repository is { } repository && method == repository.RestoreMethod && plan.Target.Time is { } target)
+        {
+            RepositoryContents contents = await new PgBackRest(repository).ReadAsync(cancellation);
+            if (WhyOtherVersion(contents.Backups.LastOrDefault(one => one.Ended < target)?.Major) is { } refusal) return refusal;
+        }
         (string Why, DateTimeOffset Time)? rejected = null;
         while (true)
         {
             if (await RestoreBackupAsync(method, plan, tell, cancellation) is { } unfilled)
                 return rejected is { Why: var why } ? $"{why}. No earlier backup could be restored: {unfilled}" : unfilled;
+            if (WhyOtherVersion(DataDirectory.ReadMajorVersion(DataDir, out _)) is { } other) return other;
             (ControlData? backup, string? error) = await ReadAsync(cancellation);
             if (backup is null) return error;
             DateTimeOffset time = BackupTime();
@@ -54,6 +62,9 @@ public sealed partial class RestoredCopy
             plan = plan with { BackupBefore = time };
         }
     }
+
+    private string? WhyOtherVersion(int? major) => major is null || major == DataDirectory.ReadMajorVersion(inUse, out _) ? null
+        : $"the backup for that target is of PostgreSQL {major}, which the cluster no longer runs. Restore it into a new cluster (see docs/backup.md)";
 
     private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {

@@ -33,6 +33,10 @@ public sealed class DamagedRepositoryTests
         Assert.Contains("are missing", await cluster.WarningsAsync(a));
         await a.SucceedsAsync("full", "gap");
 
+        await Shell.MustAsync("truncate", "--size=-1", Path.Combine(repository, "backup/main/latest/bundle/1"));
+        Assert.Contains("truncated", await cluster.WarningsAsync(a));
+        await a.SucceedsAsync("full", "gap");
+
         // The WAL names the live directory of this tablespace.
         await a.SqlAsync($"CREATE TABLESPACE space LOCATION '{space}'");
         await a.SqlAsync("ALTER TABLE orders SET TABLESPACE space");
@@ -49,12 +53,15 @@ public sealed class DamagedRepositoryTests
         Assert.Empty(Directory.GetDirectories(cluster.Root, "*.verify-*"));
         Assert.Equal("", await cluster.WarningsAsync(a));
 
+        // The publisher is a socket that does not exist.
+        await a.SqlAsync($"CREATE SUBSCRIPTION feed CONNECTION 'host={cluster.Root} port=1' PUBLICATION feed WITH (connect = false)");
+        await a.SqlAsync("ALTER SUBSCRIPTION feed ENABLE");
         await a.SqlAsync("SELECT 1 FROM pg_create_restore_point('before')");
         await a.ArchiveRowAsync();
         string discarded = (await a.SqlAsync("SELECT clock_timestamp()::text"))!;
         await a.SqlAsync("DROP TABLE orders");
         await cluster.MustAsync("restore", "-c", a.File, "--to-name", "before", "--force");
-        await cluster.MustAsync("restore", "-c", a.File, "--accept", "--force");
+        Assert.Contains("restored time: feed", (await cluster.MustAsync("restore", "-c", a.File, "--accept", "--force")).Error);
         await a.SucceedsAsync("full", "restore");
         Assert.True(Directory.Exists(first), "the automatic backups expired the time before the incidents");
         Assert.Equal("2", await a.SqlAsync("SELECT count(*) FROM orders"));
@@ -91,7 +98,8 @@ public sealed class DamagedRepositoryTests
         await cluster.RefusedAsync("The restore failed", rebuild);
         File.Delete(damaged);
         await cluster.RefusedAsync(segment, rebuild);
-        await cluster.MustAsync([.. rebuild, "--accept-data-loss"]);
+        Assert.Contains("restored time: feed", (await cluster.MustAsync([.. rebuild, "--accept-data-loss"])).Error);
+        Assert.Equal("false", await cluster["new"].SqlAsync("SELECT subenabled::text FROM pg_subscription"));
         Assert.Equal("3", await cluster["new"].SqlAsync("SELECT count(*) FROM orders"));
 
         // A time on the timeline that the restore has abandoned.

@@ -23,8 +23,11 @@ public sealed class UpgradedRepositoryTests
                 File.CreateSymbolicLink($"{tools}/pgbackrest", Path.GetFullPath($"{await OtherPostgres.BinariesAsync(17)}/../../../../bin/pgbackrest"));
             }
 
+            string before = (string)(await (await cluster.PrimaryAsync()).SqlAsync("SELECT now()::text"))!;
             await cluster.UpgradeAsync(0, "--to", "17");
             await VerifyAsync(cluster, backups: 1);
+            Assert.Contains("is of PostgreSQL 15",
+                (await cluster.CommandAsync("restore", "--to", before, "--force", "--name", (await cluster.PrimaryAsync()).Name)).Error);
             await cluster.UpgradeAsync(0, "rollback");
             await cluster.AllRunAsync(15);
             await VerifyAsync(cluster, backups: 2);

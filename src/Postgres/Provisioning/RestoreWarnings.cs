@@ -1,0 +1,27 @@
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>Finds the parts of restored data that depend on other systems, which were not restored with them.</summary>
+internal static class RestoreWarnings
+{
+    /// <summary>ALTER SUBSCRIPTION would need a connection to each database. It changes only this column of the shared catalog.</summary>
+    internal const string DisableSubscriptions = "BEGIN READ WRITE; UPDATE pg_catalog.pg_subscription SET subenabled = false; COMMIT";
+
+    internal static async Task<List<string>> ReadAsync(LocalServer server, CancellationToken cancellation)
+    {
+        List<string> warnings = [];
+        // A publisher starts at its slot's confirmed position, even if the subscriber asks for an earlier one.
+        if (await server.ScalarAsync("SELECT pg_catalog.string_agg(subname, ', ') FROM pg_catalog.pg_subscription", cancellation) is { Length: > 0 } names)
+        {
+            warnings.Add($"These subscriptions will skip the changes that they received after the restored time: {names}. "
+                + "To resynchronize one, drop it, empty its tables, and create it again");
+        }
+        if (await server.ScalarAsync("SELECT pg_catalog.count(*)::text FROM pg_catalog.pg_prepared_xacts", cancellation) is not "0" and var count)
+        {
+            warnings.Add($"The restored data has prepared transactions ({count}), which hold locks. Their coordinator may have finished them since. "
+                + "Commit or roll back those in pg_prepared_xacts");
+        }
+        return warnings;
+    }
+}
