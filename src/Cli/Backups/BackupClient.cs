@@ -29,7 +29,8 @@ internal sealed class BackupClient(ApiClient api)
             if (run.EndedUnixMs is not null)
             {
                 terminal.Output.WriteLine(run.Status == "succeeded" ? run.Message
-                    : throw new CliException($"{run.Message} 'patroni-raft backup list' shows what happens next."));
+                    : throw new CliException($"{run.Message} "
+                        + (run.Status == "interrupted" ? "Repeat the command." : "'patroni-raft backup list' shows what happens next.")));
                 return;
             }
             if (run.Message != shown) terminal.Error.WriteLine(shown = run.Message);

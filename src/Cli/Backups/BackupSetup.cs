@@ -54,7 +54,11 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         if (former is null) terminal.Output.WriteLine("Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00.");
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
         // The primary starts the first backup of a new repository by itself.
-        if (repository == former) lastRun = (await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
+        if (repository == former)
+        {
+            BackupInfo? running = (await backups.ListAsync(cancellation)).Runs.LastOrDefault(static run => run is { EndedUnixMs: null, Kind: "full" or "diff" });
+            lastRun = (running ?? await backups.ChangeAsync(existing == 0 ? "full" : "diff", cancellation)).Id - 1;
+        }
         await backups.FollowAsync(run => run.Id > lastRun && run.Kind is "full" or "diff", terminal, cancellation);
     }
 

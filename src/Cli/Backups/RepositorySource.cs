@@ -77,16 +77,16 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
     {
         RecoveryTarget target = choice.Time is { } time ? RecoveryTarget.At(time) : RecoveryTarget.Latest;
         terminal.Output.WriteLine($"Restoring the backup {plan.Backup.Label} ({plan.Backup.Bytes >> 20} MiB), and replaying timeline {plan.Timeline} to {target}.");
-        // Only status 1 means that the archive has no such file. A status above 125 stops the recovery.
-        string fetch = repository.RestoreCommand + (choice.AcceptsDataLoss ? "" : " || exit $(($? == 1 ? 1 : 126))");
+        PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson));
+        var fetcher = new RebuildFetcher(repository);
+        string fetch = user.Run(() => fetcher.Install(settings.Binary("pg_waldump"), choice.AcceptsDataLoss));
         CustomBootstrap method = repository.RestoreMethod with
         {
             Options = [new("set", plan.Backup.Label)],
             RecoveryConf = ServerParameters.None.Add("restore_command", fetch).Add("recovery_target_timeline", $"{plan.Timeline}"),
         };
         if (choice.Time is not null) method = method with { RecoveryConf = method.RecoveryConf.Add(target.Parameter, target.Value) };
-        PostgresSettings settings =
-            AgentSettings.ForPostgres(node, DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson)) with { CustomBootstrap = method };
+        settings = settings with { CustomBootstrap = method };
         string log = Path.Combine(settings.StateDirectory, "recovery.log");
 
         using var interrupted = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -115,12 +115,16 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         });
         if (result is BootstrapResult.Failed failed)
         {
-            throw new CliException($"The restore failed: {failed.Reason}.{(File.Exists(log) ? $" See {log}." : "")} "
+            string? occupied = user.Run(() => fetcher.Occupied);
+            string reason = occupied is null ? failed.Reason.TrimEnd('.') : $"the WAL creates a tablespace in {occupied}, which holds another server's files";
+            throw new CliException($"The restore failed: {reason}.{(File.Exists(log) ? $" See {log}." : "")} "
                 + (failed.MovedTo is null ? "" : $"You can delete the incomplete data in {failed.MovedTo}. ")
-                + "Repeat the command after a repair, with an earlier --to, or with --accept-data-loss to stop at damaged WAL.");
+                + (occupied is not null ? "Run the command on another machine."
+                    : "Remove the cause, and repeat the command. "
+                    + (choice.Time is null ? "If WAL is damaged, --accept-data-loss stops there." : "If no commit follows the target, omit --to.")));
         }
-        terminal.Output.WriteLine("The new cluster does not write to the repository, and any subscriptions are disabled. "
-            + "After the other nodes have joined, run 'patroni-raft backup setup'.");
+        terminal.Output.WriteLine($"The new cluster has the dynamic configuration of {TimeText.Utc(plan.Backup.Ended)}, and any subscriptions are disabled.");
+        terminal.Output.WriteLine("It does not write to the repository. After the other nodes have joined, run 'patroni-raft backup setup'.");
     }
 
     public void Dispose() => user.DoAsync(() => Task.Run(() => Directory.Delete(repository.RaftDirectory, recursive: true))).GetAwaiter().GetResult();

@@ -21,11 +21,14 @@ internal static class BackupChecklist
             .Select(async member => Of("archive", "the WAL archive is readable", Warning,
                 (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with
             { Node = member.Name });
+        Finding[] found = await Task.WhenAll(archives);
+        // The primary's check may have recorded a gap.
+        backups = await api.TryReadAsync<BackupsResponse>(api.Nodes[0], "/backups", cancellation) ?? backups;
         return
         [
             new("backups", backups is { Enabled: true, Problems: [] } ? Ok : Warning, backups.Summary),
             .. backups.Problems.Select(static problem => new Finding("backups", Warning, $"{problem.Message} [{problem.Code}]")),
-            .. await Task.WhenAll(archives),
+            .. found,
         ];
     }
 }

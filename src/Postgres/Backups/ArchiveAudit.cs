@@ -24,8 +24,9 @@ public static class ArchiveAudit
     {
         var tool = new PgBackRest(settings.Repository!);
         RepositoryContents contents = await tool.ReadAsync(cancellation);
-        if (!contents.Exists) throw new IOException(NoStanza(settings.Repository!));
-        if (state.Backups is not { FullDue: null, Open: null } || state.Leader != settings.Name || state.IsStandbyCluster) return null;
+        bool searches = state is { Backups: { FullDue: null, Open: null }, IsStandbyCluster: false } && state.Leader == settings.Name;
+        if (!contents.Exists) return searches ? NoStanza(settings.Repository!) : throw new IOException(NoStanza(settings.Repository!));
+        if (!searches) return null;
         if (contents.Backups is not [.., var newest] || newest.SystemIdentifier != state.SystemIdentifier) return "the repository has no backup of this cluster";
         // pgBackRest lists a backup even if its directory is gone.
         foreach (string label in newest.References.Append(newest.Label))

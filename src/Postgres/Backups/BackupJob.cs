@@ -77,7 +77,7 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         Lsn target = Lsn.Parse((await server.ScalarAsync("SELECT pg_catalog.pg_current_wal_insert_lsn()::text", cancellation))!);
         (ArchivedWal? wal, string? problem) = await new RestoredCopy(settings) { Limit = LimitOf("archive_command") }.ArchiveAsync(cancellation);
         if (problem is not null) throw new IOException($"{problem}, and check that the repository is writable and has free space");
-        return (target, wal?.Segment ?? throw new IOException("archive_mode is off; turn it on, and run 'patroni-raft restart --rolling'"));
+        return (target, wal?.Segment ?? throw new IOException($"archive_mode is off; turn it on, and run 'patroni-raft restart {settings.Scope} --rolling'"));
     }
 
     internal void Begin(string next) => progress(step = next);

@@ -25,7 +25,9 @@ public static class BackupHealth
         BackupSettings settings = state.Settings.Backup;
         BackupRun[] results = [.. backups.Runs.Where(static run => run.Status is BackupStatus.Succeeded or BackupStatus.Failed or BackupStatus.Unrestorable)];
         const string Follow = "the primary takes a full backup, which 'patroni-raft backup list' shows";
-        if (backups.FullDue == BackupCause.Gap) yield return new("backup.gap", $"the archive has a gap, or the newest backup did not restore; {Follow}");
+        // An audit is a single Raft log entry, so it has the index of the gap that it found.
+        string gap = results.FirstOrDefault(run => run.Id == backups.FullDueIndex)?.Detail ?? "the archive has a gap, or the newest backup did not restore";
+        if (backups.FullDue == BackupCause.Gap) yield return new("backup.gap", $"{gap}; {Follow}");
         else if (backups.FullDue is { } cause) yield return new("backup.missing", $"there is no backup since the {NameText.Words(cause)}; {Follow}");
         else if (IsOverdue(backups.LastBackup, 8 * DayMs, settings.Schedule, settings.FullSchedule))
             yield return new("backup.overdue", "a backup is overdue; run 'patroni-raft backup now', and check backup.schedule");

@@ -110,6 +110,32 @@ public sealed class DamagedRepositoryTests
     });
 
     [Fact]
+    public Task A_rebuild_leaves_a_live_tablespace_alone_and_an_emptied_repository_is_a_gap() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode rebuilt) = (cluster["a"], cluster["new"]);
+        string repository = Path.Combine(cluster.Root, "repository"), space = Directory.CreateDirectory(Path.Combine(cluster.Root, "a \"space\" *")).FullName;
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetUpAsync(a, "--repo", repository);
+        await a.SqlAsync($"CREATE TABLESPACE space LOCATION '{space}'");
+        await a.SqlAsync("CREATE TABLE orders (id int) TABLESPACE space");
+        await a.ArchiveRowAsync();
+        string[] rebuild = ["init", "main", "--from-repo", repository + "-moved", .. rebuilt.Options];
+
+        Directory.Move(repository, repository + "-moved");
+        Assert.Matches("has no stanza.*backup.gap", await cluster.WarningsAsync(a));
+        await a.SqlAsync("INSERT INTO orders VALUES (2); CHECKPOINT");
+        string file = Path.Combine(a.Data, (await a.SqlAsync("SELECT pg_relation_filepath('orders')"))!);
+        await a.CrashAsync();
+        byte[] live = await File.ReadAllBytesAsync(file);
+        await cluster.RefusedAsync($"tablespace in {space}", [.. rebuild, "--accept-data-loss"]);
+        Assert.Equal(live, await File.ReadAllBytesAsync(file));
+
+        Directory.Delete(Directory.GetDirectories(space).Single(), recursive: true);
+        await cluster.MustAsync(rebuild);
+        Assert.Equal("1", await rebuilt.SqlAsync("SELECT count(*) FROM orders"));
+    });
+
+    [Fact]
     public Task Another_tool_keeps_its_archive_and_plugs_in_as_a_command() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode a = cluster["a"];

@@ -90,6 +90,13 @@ public sealed class BackupRulesTests
     }
 
     [Fact]
+    public void The_gap_problem_names_what_the_audit_found()
+    {
+        Record(new(BackupKind.Audit, BackupCause.Schedule, new("a"), BackupStatus.Unrestorable) { Detail = "segment 7" });
+        Assert.StartsWith("segment 7", BackupHealth.Problems(cluster.State, cluster.NowMs).Single().Message);
+    }
+
+    [Fact]
     public void The_last_success_survives_many_failures_and_a_snapshot()
     {
         Run(BackupKind.Full, BackupCause.Setup);
