@@ -18,7 +18,7 @@ public sealed class ConfigurationStore(ConfigurationRequest request, NodeConfigu
     /// <summary>Raised with a configuration that came into force by a reload.</summary>
     public event Action<NodeConfiguration>? Reloaded;
 
-    /// <summary>Raised when the mode or the CAs of managed TLS have changed.</summary>
+    /// <summary>Raised when the effect of managed TLS has changed.</summary>
     public event Action? TlsChanged;
 
     /// <summary>Reads everything again; identity, directories, the API's port and the Raft group keep their values until a restart, with a notice.</summary>

@@ -10,8 +10,11 @@ namespace Patroni.Raft.Agent.Configuration;
 /// <param name="Roots">The trusted CAs, as PEM.</param>
 public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
 {
-    /// <summary>Whether ALTER SYSTEM has chosen this node's certificate. The other members then have the operator's certificates too.</summary>
+    /// <summary>Whether ALTER SYSTEM on this node, or any setting of another member, replaces the managed certificate.</summary>
     public bool IsAltered { get; init; }
+
+    /// <summary>The certificate that the operator has chosen in PostgreSQL's configuration files.</summary>
+    public (string Certificate, string Key)? OwnFiles { get; init; }
 
     /// <summary>Reads a node's files. Null if the node has no managed TLS, or if this user cannot read the files.</summary>
     public static ManagedTls? Read(string? raftDirectory) => raftDirectory is null ? null : Of(new(raftDirectory), new TlsDirectory(raftDirectory).Read());
@@ -30,7 +33,9 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
 
     internal PostgresSettings Apply(PostgresSettings settings, bool isStandbyCluster)
     {
-        bool isOwn = IsOverridden(settings);
+        bool hasParameters = IsOverridden(settings), isOwn = hasParameters || OwnFiles is not null;
+        // The operator's files are named again, so that PostgreSQL can start right after an ALTER SYSTEM RESET.
+        (string certificate, string key) = OwnFiles ?? (Files.CertificateFile, Files.CertificateFile);
 
         // The leader of a standby cluster connects to a server with another CA.
         KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !IsAltered && !isStandbyCluster
@@ -42,8 +47,8 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
         return settings with
         {
             HasManagedCertificate = !isOwn,
-            Parameters = isOwn ? settings.Parameters.SetItem("ssl", settings.Parameters.GetValueOrDefault("ssl", "on"))
-                : settings.Parameters.SetItems([new("ssl", "on"), new("ssl_cert_file", Files.CertificateFile), new("ssl_key_file", Files.CertificateFile)]),
+            Parameters = hasParameters ? settings.Parameters.SetItem("ssl", settings.Parameters.GetValueOrDefault("ssl", "on"))
+                : settings.Parameters.SetItems([new("ssl", "on"), new("ssl_cert_file", certificate), new("ssl_key_file", key)]),
             Replication = Secure(settings.Replication),
             RemoteReplication = isStandbyCluster ? Secure(settings.Replication) : settings.Replication,
             RewindCredentials = Secure(settings.RewindCredentials),

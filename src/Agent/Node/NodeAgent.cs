@@ -54,6 +54,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         this.guardCommand = guardCommand;
         upgrades = new(Voter, () => parts!.Instance);
         parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
+        configuration.TlsChanged += parts.Configuration.TakeAgain;
         driver = new(parts, Voter, ended, null);
         raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
         Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft),

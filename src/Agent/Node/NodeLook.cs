@@ -196,6 +196,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 : seen.Server.Recovery.RestoreBusyMs >= ShownRestoreMs && voter.Cluster.Current.State.Leadership is not Led ? "fetching WAL from the archive" : "",
             Problems = Problems(seen, upstream, status),
             WatchdogFailed = watchdogFailed,
+            HasOwnCertificate = voter.Certificates.Managed?.IsReplaced(parts.Instance.Settings) == true,
         };
     }
 

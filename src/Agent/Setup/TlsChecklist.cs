@@ -21,7 +21,10 @@ public static class TlsChecklist
     {
         TlsHandshake seen = await TlsProbe.HandshakeAsync(settings, settings.HasManagedCertificate ? node.Tls?.Roots : null, cancellation);
         string? problem = seen.Problem ?? await TlsProbe.WhyNotEncryptedAsync(settings, cancellation)
-            ?? (node.Tls?.Mode == TlsMode.Required ? await TlsProbe.WhyNotRequiredAsync(settings, cancellation) : null);
+            ?? (node.Tls?.Mode == TlsMode.Required ? await TlsProbe.WhyNotRequiredAsync(settings, cancellation) : null)
+            ?? (settings.HasManagedCertificate && node.Tls is { IsAltered: true }
+                && settings.Replication.Options.GetValueOrDefault("sslmode") is not ("verify-ca" or "verify-full")
+                ? "replication is not verified, because only some members have their own ssl parameters" : null);
         return Of("postgres-tls", "PostgreSQL has a valid certificate, and replication is encrypted", Warning,
             problem is null ? null : $"{problem}; {(seen.IsOffered == false && node.Tls is null ? Enable : Repair)}");
     }

@@ -2,8 +2,11 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
@@ -14,17 +17,20 @@ namespace Patroni.Raft.Agent.Tls;
 /// Keeps the node's managed certificate valid. It runs beside the HA loop and needs no quorum. A database node signs its
 /// own certificate. A witness, and a node that lacks the CA, asks the database nodes.
 /// </summary>
-public sealed partial class TlsManager(ConfigurationStore configuration, Func<ClusterState> cluster, ILogger<TlsManager> logger) : IDisposable
+public sealed partial class TlsManager(ConfigurationStore configuration, ReplicatedCluster cluster, ILogger<TlsManager> logger) : IDisposable
 {
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30), RetryPause = TimeSpan.FromSeconds(1), FetchLimit = TimeSpan.FromSeconds(5);
 
     private readonly TlsDirectory files = new(configuration.Current.Raft.DataDirectory);
     private readonly SemaphoreSlim gate = new(1), wake = new(0);
     private readonly CancellationTokenSource ending = new();
+    private readonly Lock publishing = new();
     private volatile Installed? installed;
     private volatile string failure = "";
     private string? certificateOfPostgres;
-    private bool isJoining, mustFetch, isAltered;
+    private bool isJoining, mustFetch;
+    private volatile bool isOwnElsewhere;
+    private OwnCertificate chosen;
 
     /// <summary>Makes PostgreSQL read the certificate again. Returns false if PostgreSQL is not running.</summary>
     public Func<bool>? ReloadPostgres { get; set; }
@@ -43,6 +49,9 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
         ? $"the cluster's CA is valid only until {TimeText.Utc(end)}; run 'patroni-raft tls rotate-ca'"
         : installed is null ? "" : failure;
 
+    /// <summary>The value of <see cref="MemberReport.HasOwnCertificate"/>.</summary>
+    public bool IsReplaced(PostgresSettings settings) => installed is not null && (chosen.IsConfigured || ManagedTls.IsOverridden(settings));
+
     /// <summary>Renews an expired certificate before any server uses it, and starts the background work.</summary>
     /// <returns>Null, or why the node must not start. Without its files, it would accept unencrypted connections.</returns>
     public async Task<string?> StartAsync()
@@ -59,6 +68,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
         }
 
         configuration.Reloaded += Wake;
+        cluster.Changed += ReadMembers;
         _ = Task.Run(RunAsync);
         return null;
     }
@@ -77,20 +87,49 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
     public void Dispose()
     {
         configuration.Reloaded -= Wake;
+        cluster.Changed -= ReadMembers;
         ending.Cancel();
     }
 
     private void Wake(NodeConfiguration node) => wake.Release();
 
+    private void ReadMembers()
+    {
+        if (OwnCertificateRules.IsUsedByOthers(cluster.Current.State, configuration.Current.Name) == isOwnElsewhere) return;
+        isOwnElsewhere = !isOwnElsewhere;
+        // A reload can hold the configuration, and the Raft log must not wait for it.
+        _ = Task.Run(Publish);
+    }
+
+    /// <summary>Runs apart from the renewals, because the data directory may hang.</summary>
+    private async Task WatchFilesAsync()
+    {
+        while (true)
+        {
+            try
+            {
+                NodeConfiguration node = configuration.Current;
+                PostgresSettings settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
+                IEnumerable<DateTime> times = OwnCertificate.SourcesOf(settings).Select(File.GetLastWriteTimeUtc);
+                DateTime[] before = [.. times];
+                OwnCertificate read = OwnCertificate.Read(settings);
+                lock (publishing) chosen = read;
+                Publish();
+                for (int i = 0; i < LongestPause / RetryPause && ReferenceEquals(node, configuration.Current) && times.SequenceEqual(before); i++)
+                    await Task.Delay(RetryPause, ending.Token);
+            }
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            {
+                // The last result stays. The HA loop reports a failing disk.
+                await Task.Delay(RetryPause, ending.Token);
+            }
+        }
+    }
+
     private async Task RunAsync()
     {
-        Task reading = Task.CompletedTask;
         for (TimeSpan retry = RetryPause; ;)
         {
-            // The data directory may hang, which must not stop the renewals.
-            if (reading.IsCompleted && installed is not null && configuration.Current.Postgresql is { DataDirectory: var data })
-                reading = Task.Run(() => isAltered = ParameterOverrides.OfAlterSystem(data).Contains("ssl_cert_file"));
-            await reading.WaitAsync(RetryPause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await ReviewAsync(null);
             bool isDone = failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
             TimeSpan usual = installed is null ? LongestPause : Shorter(LongestPause, TlsSettings.OrderOf(configuration.Current).Lifetime / 12);
@@ -139,7 +178,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
     private async Task<bool> FetchAsync()
     {
         NodeConfiguration node = configuration.Current;
-        Uri[] peers = [.. from peer in cluster().Peers.Values where peer is { Kind: PeerKind.Data, ApiUrl.Length: > 0 } select new Uri(peer.ApiUrl)];
+        Uri[] peers = [.. from peer in cluster.Current.State.Peers.Values where peer is { Kind: PeerKind.Data, ApiUrl.Length: > 0 } select new Uri(peer.ApiUrl)];
         TlsAnswer answer = await TlsClient.FetchAsync(node, peers.Length > 0 ? peers : node.Raft.Join, FetchLimit, ending.Token);
         if (answer is { Reply: null, IsUnsupported: false } && State?.Signer.Key is null) throw new IOException(answer.Failure);
         bool isUsable = answer.Reply?.State?.MayReplace(State) == true;
@@ -161,8 +200,18 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Func<Cl
 
     private void Use(Installed next)
     {
+        bool isFirst = installed is null;
         installed = next;
-        configuration.Apply(ManagedTls.Of(files, next.State)! with { IsAltered = isAltered });
+        Publish();
+        if (isFirst && !configuration.Current.IsWitness) _ = Task.Run(WatchFilesAsync);
+    }
+
+    private void Publish()
+    {
+        lock (publishing)
+        {
+            if (ManagedTls.Of(files, State) is { } tls) configuration.Apply(tls with { IsAltered = chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
+        }
     }
 
     [LoggerMessage(Level = LogLevel.Information, Message = "Installed a managed certificate that is valid until {End:u}")]

@@ -63,7 +63,7 @@ public static class NodeHost
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
         var cluster = new ReplicatedCluster();
-        using TlsManager tls = new(configuration, () => cluster.Current.State, loggers.CreateLogger<TlsManager>());
+        using TlsManager tls = new(configuration, cluster, loggers.CreateLogger<TlsManager>());
         if (await tls.StartAsync() is { } unusable) throw new CliException(unusable);
         await using var waiting = new WaitingApi(node, ApiSettings.Of(node, Descriptors, tls), loggers);
         options = options with

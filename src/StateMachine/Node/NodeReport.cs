@@ -40,6 +40,7 @@ internal static class NodeReport
         {
             UsesArchive = RestoreCommandRules.UsesArchive(world),
             LibcVersion = CollationRules.LibcVersion(world.State, world.Self, world.Postgres.Collations),
+            HasOwnCertificate = world.Report.HasOwnCertificate && world.State.FeatureLevel >= FeatureLevels.TlsLevel,
             Host = place.Host,
             Port = place.Port,
             Incarnation = data?.Incarnation ?? default,

@@ -171,6 +171,9 @@ public sealed record MemberReport
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? LibcVersion { get; init; }
+    /// <summary>Whether the operator has replaced the managed certificate of PostgreSQL, or turned TLS off. Never set below feature level 8.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool HasOwnCertificate { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

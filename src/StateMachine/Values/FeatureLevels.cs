@@ -86,6 +86,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which members report their glibc version, and an election prefers matching collations.</summary>
     public const int CollationLevel = 8;
 
+    /// <summary>The feature level from which a member reports that PostgreSQL does not use the managed certificate.</summary>
+    public const int TlsLevel = 8;
+
     /// <summary>The feature level from which a member without the last promotion can be elected, and a restore by hand waits for the operator.</summary>
     public const int WayOutLevel = 8;
 

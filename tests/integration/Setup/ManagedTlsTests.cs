@@ -132,30 +132,43 @@ public sealed class ManagedTlsTests
         await cluster.MustAsync(["init", "main", "--no-start", .. first.Options]);
         first.Edit(Patient);
         first.Edit($$"""{"restapi": {"certfile": "{{certificate}}", "keyfile": "{{key}}"}, "ctl": {"cacert": "{{authority.Certificate}}"} }""");
-        await cluster.MustAsync(["join", await cluster.InitAsync(first), .. second.Options]);
+        string token = await cluster.InitAsync(first);
 
-        // The standby refuses a certificate that its configuration does not know.
-        foreach (string sql in (string[])[$"ALTER SYSTEM SET ssl_cert_file = '{certificate}'", $"ALTER SYSTEM SET ssl_key_file = '{key}'", "SELECT pg_reload_conf()"])
-            await first.SqlAsync(sql);
-        await WarnsAsync(cluster, "postgres-tls +n1: .*managed certificate");
-        await first.SqlAsync("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
-        await Wait.UntilAsync("the standby's refusal", () => Shell.Tail($"{second.Data}.agent/postgresql.log", 50).Contains("certificate verify failed", StringComparison.Ordinal));
-        await second.SqlAsync($"ALTER SYSTEM SET ssl_key_file = '{key}'");
-        await second.SqlAsync($"ALTER SYSTEM SET ssl_cert_file = '{certificate}'");
-        await cluster.MustAsync("reload", "main", "-c", second.File, "--force");
-        await Wait.UntilAsync("replication", async () => await first.SqlAsync("SELECT state FROM pg_stat_replication") == "streaming");
-        foreach (SetupNode node in (SetupNode[])[first, second]) await node.SqlAsync("ALTER SYSTEM RESET ALL");
+        // Scripts for 0.3.0 install a certificate between init and join.
+        await AlterAsync(first, $"SET ssl_cert_file = '{certificate}'", $"SET ssl_key_file = '{key}'");
+        await cluster.MustAsync(["join", token, .. second.Options]);
+        await AlterAsync(second, "RESET ALL");
+        await WarnsAsync(cluster, "postgres-tls +n2: .*not verified");
+        await AlterAsync(first, "RESET ALL");
+        await StreamsAsync(second, "verify-full");
+
+        string included = Path.Combine(first.Data, "postgresql.base.conf");
+        File.Copy(certificate, Path.Combine(first.Data, "server.crt"));
+        File.Copy(key, Path.Combine(first.Data, "server.key"));
+        await File.AppendAllTextAsync(included, "ssl = on\n");
+        await Wait.UntilAsync("the certificate with the default name", async () => (await PsqlAsync(first, Verified(first))).ExitCode == 0);
+        await StreamsAsync(second, "prefer");
 
         await cluster.MustAsync("edit-config", "-c", first.File, "--force", "-p", "ssl=on", "-p", $"ssl_cert_file={certificate}", "-p", $"ssl_key_file={key}");
         await Wait.UntilAsync("the own certificate", async () => (await PsqlAsync(second, Verified(second))).ExitCode == 0);
         await cluster.MustAsync("tls", "enable", "--require", "-c", first.File);
         await Wait.UntilAsync("replication", async () => await first.SqlAsync("SELECT ssl::text FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)") == "true");
+        await StreamsAsync(second, "require");
         Assert.True(await AnswersAsync(second));
 
         second.Edit($$"""{"ctl": {"cacert": "{{FilesOf(second).RootsFile}}"} }""");
         Assert.Equal(202, await ReloadAsync(second, "https"));
         await WarnsAsync(cluster, "api-tls +n2: an HTTPS request");
     });
+
+    private static async Task AlterAsync(SetupNode node, params string[] changes)
+    {
+        foreach (string change in changes) await node.SqlAsync($"ALTER SYSTEM {change}");
+        await node.SqlAsync("SELECT pg_reload_conf()");
+    }
+
+    private static Task StreamsAsync(SetupNode standby, string mode) => Wait.UntilAsync($"replication with sslmode={mode}", async () =>
+        await standby.SqlAsync($"SELECT status FROM pg_stat_wal_receiver WHERE conninfo LIKE '%sslmode={mode}%'") == "streaming");
 
     private static TlsDirectory FilesOf(SetupNode node) => new(node.RaftDirectory);
 

@@ -123,6 +123,7 @@ public sealed class CommandCodecProperties
                             PreparesStop = false,
                             UsesArchive = false,
                             LibcVersion = null,
+                            HasOwnCertificate = false,
                             Problems = default,
                         },
                     },

@@ -1,0 +1,28 @@
+namespace Patroni.Raft.Postgres.Configuration;
+
+/// <summary>The operator's choice of a certificate in PostgreSQL's configuration files.</summary>
+/// <param name="Files">The files that the server would use without managed TLS, if both exist.</param>
+/// <param name="IsAltered">Whether ALTER SYSTEM replaces the managed certificate or turns TLS off.</param>
+/// <param name="IsConfigured">Whether any file does so. An edit of the agent's postgresql.conf lasts until the next rewrite.</param>
+public readonly record struct OwnCertificate((string Certificate, string Key)? Files, bool IsAltered, bool IsConfigured)
+{
+    /// <summary>The files that <see cref="Read"/> reads, without those that they include.</summary>
+    public static string[] SourcesOf(PostgresSettings settings) =>
+        [Path.Combine(settings.DataDir, "postgresql.auto.conf"), new UserFiles(settings).Configuration, new UserFiles(settings).Own];
+
+    /// <exception cref="IOException">A file cannot be read.</exception>
+    public static OwnCertificate Read(PostgresSettings settings)
+    {
+        var values = SourcesOf(settings).Select(static file => UserFileTrial.ValuesIn(UserFileTrial.Read(file))).ToArray();
+        var (altered, configured, own) = (values[0], values[1].SetItems(values[0]), values[2].SetItems(values[0]));
+        string certificate = own.GetValueOrDefault("ssl_cert_file", "server.crt"), key = own.GetValueOrDefault("ssl_key_file", "server.key");
+        bool isChosen = (IsOn(own) == true || altered.ContainsKey("ssl_cert_file")) && !ServerCertificate.IsManaged(certificate)
+            && File.Exists(Path.Combine(settings.DataDir, certificate)) && File.Exists(Path.Combine(settings.DataDir, key));
+        return new(isChosen ? (certificate, key) : null, Replaces(altered), Replaces(configured));
+    }
+
+    private static bool? IsOn(IReadOnlyDictionary<string, string> values) => values.TryGetValue("ssl", out string? ssl) ? ParameterValue.ParseBool(ssl) : null;
+
+    private static bool Replaces(IReadOnlyDictionary<string, string> values) =>
+        IsOn(values) == false || (values.TryGetValue("ssl_cert_file", out string? file) && !ServerCertificate.IsManaged(file));
+}

@@ -1,0 +1,12 @@
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Tls;
+
+/// <summary>Only a report in the Raft log ends the verification of other members. A failed handshake never does.</summary>
+public static class OwnCertificateRules
+{
+    /// <summary>All members count, because a failover can make any of them the upstream.</summary>
+    public static bool IsUsedByOthers(ClusterState state, NodeName self) =>
+        state.Members.Values.Any(member => member.Report.HasOwnCertificate && member.Name != self);
+}
