@@ -8,7 +8,8 @@ namespace Patroni.Raft.Agent.Configuration;
 /// <param name="Files">The node's files.</param>
 /// <param name="Mode">The cluster's mode.</param>
 /// <param name="Roots">The trusted CAs, as PEM.</param>
-public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
+/// <param name="IsRotating">Whether a replacement of the CA is unfinished.</param>
+public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, bool IsRotating)
 {
     /// <summary>Whether ALTER SYSTEM on this node, or any setting of another member, replaces the managed certificate.</summary>
     public bool IsAltered { get; init; }
@@ -20,7 +21,8 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots)
     public static ManagedTls? Read(string? raftDirectory) => raftDirectory is null ? null : Of(new(raftDirectory), new TlsDirectory(raftDirectory).Read());
 
     /// <summary>The effect of a state.</summary>
-    public static ManagedTls? Of(TlsDirectory files, TlsState? state) => state is null ? null : new(files, state.Mode, state.Roots());
+    public static ManagedTls? Of(TlsDirectory files, TlsState? state) =>
+        state is null ? null : new(files, state.Mode, state.Roots(), state.ContinueRotation() is not null);
 
     /// <summary>Whether the operator's configuration decides about the certificate of PostgreSQL.</summary>
     public static bool IsOverridden(PostgresSettings settings) =>

@@ -16,6 +16,11 @@ public static class NodeChecklist
     {
         if (node.Notices.IsEmpty) yield return new("configuration", Ok, "no setting of the configuration file is ignored");
         foreach (string notice in node.Notices) yield return new("configuration", Warning, notice);
+        if (node.Tls is { IsRotating: true })
+        {
+            yield return new("ca-rotation", Warning,
+                "the old CA is still trusted; give every client the output of 'patroni-raft tls show', then run 'patroni-raft tls rotate-ca --finish'");
+        }
         if (File.Exists(node.Source))
         {
             yield return Of("file-mode", "other users cannot read the configuration file", Warning,

@@ -49,6 +49,7 @@ public sealed class ManagedTlsTests
             while (running.Elapsed.TotalSeconds < seconds);
 
             await cluster.MustAsync("tls", "rotate-ca", "-c", second.File);
+            await WarnsAsync(cluster, "ca-rotation +n1, n2, n3: .*--finish");
             await SaveRootsAsync(cluster, first);
             await cluster.MustAsync("tls", "rotate-ca", "-c", first.File);
             await cluster.MustAsync("tls", "rotate-ca", "--finish", "-c", witness.File);
@@ -194,7 +195,7 @@ public sealed class ManagedTlsTests
         string report = (await cluster.TryAsync("doctor", "-c", primary.File)).Output;
         Assert.Matches("ok +api-tls +n1, n2, n3:", report);
         Assert.Matches("ok +postgres-tls +n1, n2:", report);
-        Assert.DoesNotContain("ssl_cert_file", report);
+        Assert.DoesNotMatch("ssl_cert_file|ca-rotation", report);
     }
 
     private static Task WarnsAsync(SetupCluster cluster, params string[] warnings) => Wait.UntilAsync(string.Join(", ", warnings), async () =>
