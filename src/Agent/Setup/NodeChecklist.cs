@@ -66,8 +66,8 @@ public static class NodeChecklist
             var drive = new DriveInfo(directory);
             long percent = 100 * drive.AvailableFreeSpace / Math.Max(drive.TotalSize, 1);
             return Of("storage", "the disks are persistent and have free space", Warning,
-                drive.DriveFormat is "tmpfs" or "ramfs" or "overlay" or "overlayfs" ? $"{directory} is on {drive.DriveFormat}; use a persistent file system"
-                : percent < LowestFreePercent ? $"the file system of {directory} has only {percent} % free space"
+                drive.TotalSize > 0 && percent < LowestFreePercent ? $"the file system of {directory} has only {percent} % free space"
+                : drive.DriveFormat is "tmpfs" or "ramfs" or "overlay" or "overlayfs" ? $"{directory} is on {drive.DriveFormat}; use a persistent file system"
                 : null);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

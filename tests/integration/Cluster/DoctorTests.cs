@@ -49,6 +49,38 @@ public sealed class DoctorTests
         });
     }
 
+    [Fact]
+    public async Task Faults_of_a_machine_are_noticed()
+    {
+        await using TestCluster cluster = new(ClusterOptions.Calm with { DataNodes = 1, Witness = true });
+        using MountNamespace mounts = new();
+        TestNode witness = cluster["witness1"];
+        await mounts.MountMemoryAsync(Directory.CreateDirectory(witness.RaftDirectory).FullName, megabytes: 64);
+        string clock = Path.Combine(cluster.Root, "clock.so");
+        Shell.Run("""
+            #include <sys/syscall.h>
+            #include <time.h>
+            #include <unistd.h>
+            int clock_gettime(clockid_t id, struct timespec *now) {
+                int result = syscall(SYS_clock_gettime, id, now);
+                if (id == CLOCK_REALTIME) now->tv_sec += 3600;
+                return result;
+            }
+            """, "cc", ["-shared", "-fPIC", "-o", clock, "-xc", "-"]);
+
+        // Some Arm processors have no 32-bit mode.
+        string[] architecture = Shell.Can("linux32", "true") ? ["linux32"] : [];
+        witness.Prefix = [.. mounts.Prefix, .. architecture, "env", $"LD_PRELOAD={clock}"];
+        await cluster.FormAndRunAsync(async () =>
+        {
+            await ExpectAsync(cluster, [$"warning storage {witness.RaftDirectory} is on tmpfs", "warning clock ahead", "ok clock agrees",
+                .. architecture.Select(static _ => "warning architecture differs")]);
+            await Shell.MustAsync("env", [.. mounts.Prefix, "sh", "-c", """fallocate -l $(($(df -k --output=avail "$0" | tail -1) - 5000))K "$0/filler" """,
+                witness.RaftDirectory]);
+            await ExpectAsync(cluster, $"warning storage {witness.RaftDirectory} has only");
+        });
+    }
+
     private static async Task BreakRewindAsync(TestCluster cluster, TestNode primary, string programs)
     {
         string unreadable = Path.Combine(primary.DataDirectory, "notes.txt");

@@ -37,6 +37,9 @@ public sealed class RollingUpgradeTests
             {
                 Assert.Equal(releasedLevel, (int)(await cluster.StateAsync())["feature_level"]!);
                 await UpgradeAsync(cluster, node);
+                // Right after a release, both builds have the same version.
+                if (node == replica && await Shell.MustAsync(Released, "--version") != (await Product.RunAsync(cluster.Root, ["--version"])).Output)
+                    Assert.Matches("warning +agent-version ", (await cluster.CommandAsync("doctor")).Output);
                 await writer.MoreAsync(50);
             }
 
