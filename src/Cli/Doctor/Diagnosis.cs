@@ -61,6 +61,8 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                 { Report: not null } => null,
                 { Status: 401 } when client.Found.RaftPassword is not null => "the agent has another raft.password, or belongs to another cluster. "
                     + "If 'init' was run there again, stop that agent at once, because it is a second primary",
+                { Status: 0 } when client.Found.Ctl.Managed is not null && alive.Contains(member) =>
+                    $"{answer.Failure} If the node's managed TLS files are lost or outdated, run 'patroni-raft tls enable' instead.",
                 { Status: 0 } => $"{answer.Failure} If the node has lost its disk, run 'patroni-raft join --replace' there.",
                 _ => answer.Failure,
             };

@@ -104,6 +104,7 @@ public sealed class ManagedTlsTests
         Directory.Delete(FilesOf(witness).Location, recursive: true);
         Start(cluster, witness);
         await Wait.UntilAsync("the plain witness", async () => (string?)(await first.GetAsync("/state")).Json?["peers"]?["n3"]?["api_url"] == witness.Api);
+        Assert.Matches("failed +agent +n3: .*tls enable", (await cluster.TryAsync("doctor", "-c", first.File)).Output);
         await cluster.MustAsync("tls", "enable", "-c", first.File);
         Assert.Equal(roots, (await SaveRootsAsync(cluster, witness)).Output);
         await RequiresTlsAsync(cluster, first);
