@@ -178,7 +178,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
     private async Task<bool> FetchAsync()
     {
         NodeConfiguration node = configuration.Current;
-        Uri[] peers = [.. from peer in cluster.Current.State.Peers.Values where peer is { Kind: PeerKind.Data, ApiUrl.Length: > 0 } select new Uri(peer.ApiUrl)];
+        Uri[] peers =
+            [.. from peer in cluster.Current.State.Peers.Values where peer is { Kind: PeerKind.Data, ApiUrl.Length: > 0 } select new Uri(peer.ApiUrl)];
         TlsAnswer answer = await TlsClient.FetchAsync(node, peers.Length > 0 ? peers : node.Raft.Join, FetchLimit, ending.Token);
         if (answer is { Reply: null, IsUnsupported: false } && State?.Signer.Key is null) throw new IOException(answer.Failure);
         bool isUsable = answer.Reply?.State?.MayReplace(State) == true;
@@ -210,7 +211,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
     {
         lock (publishing)
         {
-            if (ManagedTls.Of(files, State) is { } tls) configuration.Apply(tls with { IsAltered = chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
+            if (ManagedTls.Of(files, State) is { } tls)
+                configuration.Apply(tls with { IsAltered = chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
         }
     }
 
