@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -29,6 +30,13 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
         !settings.HasManagedCertificate && new[] { settings.Parameters, settings.AsPrimary.Parameters, settings.AsReplica.Parameters }
             .Any(static parameters => parameters.ContainsKey("ssl") || parameters.ContainsKey("ssl_cert_file") || parameters.ContainsKey("ssl_key_file"));
 
+    /// <summary>Whether the operator's <c>pg_hba</c> admits replication or <c>pg_rewind</c> only without TLS.</summary>
+    public static bool NeedsPlainLogins(PostgresSettings settings)
+    {
+        HbaRules rules = HbaRules.Parse(settings.In(isReplica: false).PgHba);
+        return rules.AdmitsOnlyPlain(settings.Replication.Username, null) || rules.AdmitsOnlyPlain(settings.RewindCredentials.Username, settings.Database);
+    }
+
     /// <summary>A node with its own API certificate and no CA file keeps trusting the system's CAs.</summary>
     internal CtlSettings Apply(CtlSettings ctl, bool hasOwnCertificate) =>
         hasOwnCertificate && ctl.CaCert is null ? ctl : ctl with { Managed = this };
@@ -40,7 +48,7 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
         (string certificate, string key) = OwnFiles ?? (Files.CertificateFile, Files.CertificateFile);
 
         // The leader of a standby cluster connects to a server with another CA.
-        KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !IsAltered && !isStandbyCluster
+        KeyValuePair<string, string>[] login = Mode >= TlsMode.Verified && !isOwn && !IsAltered && !isStandbyCluster && !NeedsPlainLogins(settings)
             ? [new("sslmode", "verify-full"), new("sslrootcert", Files.RootsFile)]
             : Mode == TlsMode.Required ? [new("sslmode", "require")] : [];
         Credentials Secure(Credentials user) =>

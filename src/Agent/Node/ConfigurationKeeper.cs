@@ -70,7 +70,6 @@ internal sealed partial class ConfigurationKeeper
     public ConfigRead Read(ClusterState state, Observation seen, bool isBusy)
     {
         NodeConfiguration node = voter.Configuration.Current;
-        if ((node.Tls?.Mode, node.Tls?.IsAltered) != (file.Read.Tls?.Mode, file.Read.Tls?.IsAltered)) TakeAgain();
         if (!ReferenceEquals(node, file.Read)) file = (node, file.Number + 1);
         if (isStandbyLeader != (state.IsStandbyCluster && state.Leader == voter.Self))
         {

@@ -19,6 +19,7 @@ namespace Patroni.Raft.Agent.Tls;
 /// </summary>
 public sealed partial class TlsManager(ConfigurationStore configuration, ReplicatedCluster cluster, ILogger<TlsManager> logger) : IDisposable
 {
+    private const long AskAgainMs = 10_000;
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30), RetryPause = TimeSpan.FromSeconds(1), FetchLimit = TimeSpan.FromSeconds(5);
 
     private readonly TlsDirectory files = new(configuration.Current.Raft.DataDirectory);
@@ -128,9 +129,13 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
 
     private async Task RunAsync()
     {
+        long askedMs = BootClock.NowMs;
         for (TimeSpan retry = RetryPause; ;)
         {
-            await ReviewAsync(null);
+            bool fetches = BootClock.NowMs - askedMs > AskAgainMs && !configuration.Current.IsWitness
+                && RenewalRules.MayBeOutdated(cluster.Current.State, configuration.Current.Name, installed is not null);
+            if (fetches) askedMs = BootClock.NowMs;
+            await ReviewAsync(null, fetches);
             bool isDone = failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
             TimeSpan usual = installed is null ? LongestPause : Shorter(LongestPause, TlsSettings.OrderOf(configuration.Current).Lifetime / 12);
             await wake.WaitAsync(isDone ? usual : retry, ending.Token);
@@ -183,7 +188,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         TlsAnswer answer = await TlsClient.FetchAsync(node, peers.Length > 0 ? peers : node.Raft.Join, FetchLimit, ending.Token);
         if (answer is { Reply: null, IsUnsupported: false } && State?.Signer.Key is null) throw new IOException(answer.Failure);
         bool isUsable = answer.Reply?.State?.MayReplace(State) == true;
-        if (isUsable) Install(answer.Reply!.State!, answer.Reply.Certificate!);
+        // A node that can sign keeps its own certificate.
+        if (isUsable && (State?.Signer.Key is null || answer.Reply!.State != State)) Install(answer.Reply!.State!, answer.Reply.Certificate!);
         mustFetch = false;
         return isUsable;
     }

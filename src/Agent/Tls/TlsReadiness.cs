@@ -16,6 +16,8 @@ public static class TlsReadiness
         if (goal == TlsMode.Required && new[] { settings.Superuser, settings.Replication, settings.RewindCredentials }
             .Any(static user => user.Options.GetValueOrDefault("sslmode") == "disable"))
             return "postgresql.authentication has sslmode: disable. Remove that option, and reload";
+        if (goal == TlsMode.Required && ManagedTls.NeedsPlainLogins(settings))
+            return "postgresql.pg_hba admits the other members only through hostnossl lines. Change those lines to host";
         if (settings.HasManagedCertificate) return null;
 
         TlsHandshake seen = await TlsProbe.HandshakeAsync(settings, null, cancellation);

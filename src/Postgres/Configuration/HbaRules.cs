@@ -107,6 +107,12 @@ public sealed class HbaRules
         return lines.Any(line => line.Method != "reject" && line.Covers(login) != Match.No);
     }
 
+    /// <summary>Whether only <c>hostnossl</c> lines admit a user from another machine. A null database stands for physical replication.</summary>
+    public bool AdmitsOnlyPlain(string user, string? database) =>
+        lines.Where(line => line.Method != "reject" && line.Covers(new(user, database, false, null, true)) != Match.No
+                && !(line.Address?.Network is { } network && IPAddress.IsLoopback(network)))
+            .Select(static line => line.Type).Distinct().ToArray() is ["hostnossl"];
+
     /// <summary>
     /// As PostgreSQL splits a line: blanks between fields, commas between the values of one, '#' begins a comment, quotes take special meanings away.
     /// </summary>

@@ -1,3 +1,6 @@
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
 namespace Patroni.Raft.StateMachine.Tls;
 
 /// <summary>The names and the lifetime that a node wants for its certificate.</summary>
@@ -24,4 +27,17 @@ public static class RenewalRules
         own is null || own.Issuer != authority.Issuer || !own.Names.SequenceEqual(order.Names) || own.Begin > now
         || own.End - own.Begin > order.Lifetime + Backdating + TimeSpan.FromSeconds(1)
         || (own.End - now < order.Lifetime * 2 / 3 && own.End < authority.End);
+
+    /// <summary>
+    /// Whether a database node should ask the other members for a newer <see cref="TlsState"/>. Reverted files break replication, and a node without
+    /// files accepts plain connections that the other members refuse.
+    /// </summary>
+    public static bool MayBeOutdated(ClusterState state, NodeName self, bool hasState)
+    {
+        static bool IsHttps(Peer peer) => peer.ApiUrl.StartsWith("https:", StringComparison.Ordinal);
+        return hasState
+            ? state.Members.Values.Any(member => member.Name != state.Leader && (member.Name == self || state.Leader == self)
+                && member is { Presence: MemberPresence.Alive, Report.ReplicationState: not "streaming" })
+            : state.Peers.GetValueOrDefault(self) is { } own && !IsHttps(own) && state.Peers.Values.Any(IsHttps);
+    }
 }

@@ -42,6 +42,7 @@ public sealed class ManagedTlsTests
 
         string oldRoots = RootsOf(first) + ".old";
         File.Copy(RootsOf(first), oldRoots);
+        string oldState = await File.ReadAllTextAsync(FilesOf(second).StateFile);
         await UnderLoadAsync(first, Verified(first), all, async () =>
         {
             Stopwatch running = Stopwatch.StartNew();
@@ -56,6 +57,12 @@ public sealed class ManagedTlsTests
             Assert.Single(Regex.Matches((await SaveRootsAsync(cluster, first)).Output, "BEGIN"));
         });
         Assert.Contains("certificate verify failed", (await PsqlAsync(second, $"sslmode=verify-full sslrootcert={oldRoots}")).Error);
+
+        // A machine from a snapshot has the retired CA, and asks the other members for the current one.
+        await second.CrashAsync();
+        await File.WriteAllTextAsync(FilesOf(second).StateFile, oldState);
+        Start(cluster, second);
+        await Wait.UntilAsync("the current CA on the reverted node", async () => await AnswersAsync(second) && await second.StreamsAsync());
 
         // A lost disk takes the CA with it, and the members accept only HTTPS.
         await second.CrashAsync();
@@ -144,6 +151,12 @@ public sealed class ManagedTlsTests
         await AlterAsync(first, "RESET ALL");
         await StreamsAsync(second, "verify-full");
 
+        await SetRulesAsync("hostnossl");
+        await StreamsAsync(second, "prefer");
+        await cluster.RefusedAsync("hostnossl", "tls", "enable", "--require", "-c", first.File);
+        await SetRulesAsync("host");
+        await StreamsAsync(second, "verify-full");
+
         string included = Path.Combine(first.Data, "postgresql.base.conf");
         File.Copy(certificate, Path.Combine(first.Data, "server.crt"));
         File.Copy(key, Path.Combine(first.Data, "server.key"));
@@ -161,6 +174,9 @@ public sealed class ManagedTlsTests
         second.Edit($$"""{"ctl": {"cacert": "{{FilesOf(second).RootsFile}}"} }""");
         Assert.Equal(202, await ReloadAsync(second, "https"));
         await WarnsAsync(cluster, "api-tls +n2: an HTTPS request");
+
+        Task SetRulesAsync(string type) => cluster.MustAsync("edit-config", "-c", first.File, "--force", "--set",
+            $"postgresql.pg_hba=[local all all trust, local replication all trust, host all all all scram-sha-256, {type} replication all all scram-sha-256]");
     });
 
     private static async Task AlterAsync(SetupNode node, params string[] changes)
