@@ -92,7 +92,10 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         Adoption? adoption = adopts ? await Adoption.ReadAsync(machine, request.Dsn, cancellation) : null;
         ExistingServer? inTheWay = adopts ? null : machine.AllowStop(existing, port, "--adopt to make it the primary, ");
         using RepositorySource? source = recovery is null ? null : new(recovery, request.Scope, machine.User);
-        Installation? postgres = adopts ? null : await machine.FindPostgresAsync(source is null ? null : await source.ChooseAsync(cancellation), cancellation);
+        int? major = source is null ? null : await source.ChooseAsync(cancellation);
+        Installation? postgres = adopts ? null : await machine.FindPostgresAsync(major, cancellation);
+        if (major is not null && postgres?.Major != major)
+            throw new CliException($"The backup is of PostgreSQL {major}. Name the binaries of that version with --bin-dir.");
         NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
         if (adoption is not null) plan = plan with { Postgres = adoption.Plan };
 
@@ -100,7 +103,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         {
             throw new CliException($"A Raft group at {caller} is calling {plan.At(raftPort)}, so this machine is still a member of a cluster. "
                 + "'init' would create a second, empty primary. To rejoin, run 'patroni-raft join --replace TOKEN'. "
-                + "To leave that cluster, run 'patroni-raft raft remove' there first.");
+                + "To leave that cluster, run 'patroni-raft raft remove NAME' there first.");
         }
 
         // An interrupted run may have used its secrets already, for the roles of an adopted server.
