@@ -160,7 +160,7 @@ public static class LocalConfigurationSchema
         Choice("transport", "Network protocol for Raft. A running group switches when all members have the new value.", ["tcp", "http"], "tcp", Local),
         Of("join", SettingType.TextList, "REST API URLs of running nodes, for joining an existing cluster.", "", Local),
         Choice(
-            "join_policy", "With 'join': auto joins automatically, and ask waits for 'patroni-raft raft add'. The default is auto with raft.password, otherwise ask.",
+            "join_policy", "With 'join': auto joins automatically, and ask waits for 'patroni-raft raft add ADDRESS'. The default is auto with raft.password, otherwise ask.",
             ["ask", "auto"], "", Local),
         Of("voter", SettingType.Boolean, "Whether this node votes in the Raft group. A non-voter does not count for the quorum, and acts as if it had the tags nofailover and nosync. A reload applies a change.", "true", Local),
         Of("witness", SettingType.Boolean, "Run this node as a witness, without PostgreSQL. The command 'witness' has the same effect.", "false", Local),

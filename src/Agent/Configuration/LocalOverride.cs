@@ -12,7 +12,7 @@ public sealed record LocalOverride(string Key, string Cause)
     public static IEnumerable<LocalOverride> Of(LocalPostgres local)
     {
         static LocalOverride InFile(string key, string source) =>
-            new($"postgresql.{key}", $"the node's file sets postgresql.{source}. Change or remove it there, and run 'patroni-raft reload'");
+            new($"postgresql.{key}", $"the node's file sets postgresql.{source}. Change or remove it there, and run 'patroni-raft reload CLUSTER'");
         static IEnumerable<string> Keys(SettingMap map) => map.Entries.Where(static entry => entry.Value is not SettingNull).Select(static entry => entry.Key);
         static IEnumerable<LocalOverride> InServer(IEnumerable<string> names, string cause) =>
             from name in names
@@ -27,7 +27,7 @@ public sealed record LocalOverride(string Key, string Cause)
                where !EnforcedParameters.Contains(name) && !PostgresqlSchema.IsKeptWal(name)
                select InFile(name switch { "hba_file" => "pg_hba", "ident_file" => "pg_ident", _ => $"parameters.{name}" }, $"{section}.{name}"),
             .. InServer(ParameterOverrides.OfAlterSystem(local.DataDirectory), "ALTER SYSTEM has set it. Run ALTER SYSTEM RESET and pg_reload_conf() there"),
-            .. InServer(ParameterOverrides.OfCommandLine(local.DataDirectory), "PostgreSQL has it on its command line. Run 'patroni-raft restart'"),
+            .. InServer(ParameterOverrides.OfCommandLine(local.DataDirectory), "PostgreSQL has it on its command line. Run 'patroni-raft restart CLUSTER MEMBER'"),
         ];
     }
 }

@@ -154,7 +154,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Advanced the inactive replication slot {Slot} to the end of the "
         + "WAL, because its retained WAL would have filled the disk. The member that uses the slot may need "
-        + "'patroni-raft reinit'")]
+        + "'patroni-raft reinit CLUSTER MEMBER'")]
     private partial void LogGivenUp(string slot);
 
     [LoggerMessage(Level = LogLevel.Warning,
@@ -164,7 +164,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Replication slot {Slot} was lost: PostgreSQL invalidated it "
         + "(max_slot_wal_keep_size or idle_replication_slot_timeout). The agent re-creates the slot. If restore_command "
-        + "cannot fetch the missing WAL, run 'patroni-raft reinit' for the slot's member")]
+        + "cannot fetch the missing WAL, run 'patroni-raft reinit CLUSTER MEMBER' for the slot's member")]
     private partial void LogLost(string slot);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Cannot maintain the replication slots: {Problem}")]

@@ -61,7 +61,7 @@ internal sealed class StartingStandbyMonitor(LocalInstance instance)
     private static MemberProblem? Describe(StreamProblem problem, NodeName? source) => (problem.MissingSegment, problem.SlotProblem) switch
     {
         ({ Length: > 0 } segment, _) => new(ProblemCodes.WalRemoved, $"PostgreSQL cannot finish starting, because {NameOf(source)} has removed WAL segment "
-            + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit --force'"),
+            + $"{segment}; provide that segment through restore_command, or reinitialize this member with 'patroni-raft reinit CLUSTER MEMBER --force'"),
         (_, { Length: > 0 } slot) => StreamTracker.OfSlot(NameOf(source), slot),
         _ => Refused(problem.Refusal, source),
     };

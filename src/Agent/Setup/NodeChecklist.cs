@@ -34,7 +34,7 @@ public static class NodeChecklist
     public static IEnumerable<Finding> OfUnits(ServerUnit[]? units) => units is null
         ? [new("postgres-unit", Warning, "not checked, because systemctl fails for the agent's user")]
         : units.Select(static unit => new Finding("postgres-unit", unit is { IsInUse: true, IsShared: false } ? Failed : Warning, unit.IsShared
-                ? $"PostgreSQL runs inside {unit.Name}; make sure that this service does not start it, and run 'patroni-raft restart'"
+                ? $"PostgreSQL runs inside {unit.Name}; make sure that this service does not start it, and run 'patroni-raft restart CLUSTER MEMBER'"
                 : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/setup.md"))
             .DefaultIfEmpty(new("postgres-unit", Ok, "no other systemd unit can start or stop PostgreSQL"));
 
@@ -46,7 +46,7 @@ public static class NodeChecklist
         yield return Of("durability", "fsync and full_page_writes are on", Failed,
             IsOn("fsync") && IsOn("full_page_writes") ? null : "fsync or full_page_writes is off, so a crash can corrupt the data; turn both on");
         yield return Of("checksums", "data checksums are on, and no page has failed them", Warning, server.DamagedDatabases is [_, ..] damaged
-            ? $"pages of {string.Join(", ", damaged)} have failed their checksums; check the disk, and re-clone this member with 'patroni-raft reinit' "
+            ? $"pages of {string.Join(", ", damaged)} have failed their checksums; check the disk, and re-clone this member with 'patroni-raft reinit CLUSTER MEMBER' "
                 + "(switch over first if it is the leader)"
             : IsOn("data_checksums") ? null
             : IsOn("wal_log_hints") ? "data checksums are off, so corruption can go unnoticed; see pg_checksums"

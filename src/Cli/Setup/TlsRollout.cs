@@ -74,6 +74,6 @@ internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
     {
         TlsAnswer answer = await client.SendAsync(new(member.ApiUrl), request, cancellation);
         return answer.Reply is { Refusal: null } reply ? reply : throw new CliException(
-            $"{member.Name}: {answer.Reply?.Refusal ?? $"{answer.Failure}. Every member must answer, or be removed with 'patroni-raft raft remove'"}. Then repeat the command.");
+            $"{member.Name}: {answer.Reply?.Refusal ?? $"{answer.Failure}. Every member must answer, or be removed with 'patroni-raft raft remove {member.Name}'"}. Then repeat the command.");
     }
 }

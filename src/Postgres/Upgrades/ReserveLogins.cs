@@ -19,7 +19,7 @@ public static class ReserveLogins
         if (DurableFile.ReadOrNull(FileOf(settings))?.Split('\n') is not [var salt, .. var known]) return;
         if (RolesOf(settings).FirstOrDefault(role => !DigestsOf(role, salt).Intersect(known).Any()) is not { } changed) return;
         throw new IOException($"the login of {changed.Username} has changed since the upgrade, and the old data has the former password. On every node, "
-            + $"configure that password as second_password, and run 'patroni-raft reload'. If the login needs no password, delete {FileOf(settings)}");
+            + $"configure that password as second_password, and run 'patroni-raft reload CLUSTER'. If the login needs no password, delete {FileOf(settings)}");
     }
 
     internal static void Save(PostgresSettings settings)

@@ -58,7 +58,7 @@ public sealed class UpgradeCheck(UpgradeLayout layout, int from, int to)
         foreach (string key in new PathCheck(layout, data != layout.Data).InData(AgentSettings))
         {
             problems.Add($"{key} names a file that would {(data == layout.Data ? "be lost when a rollback or a clone replaces" : "move with")} {layout.Data}. "
-                + "Copy the file elsewhere, change the setting and run 'patroni-raft reload'");
+                + "Copy the file elsewhere, change the setting and run 'patroni-raft reload CLUSTER'");
         }
         Conclude();
         if (unused.Length > 0) findings.Add($"the cluster in {string.Join(" and ", unused)} has no tables, so it is stopped and gets the suffix .unused");

@@ -224,7 +224,7 @@ public static class Situations
             reasons.Add($"to let {member.Name} become a candidate, set raft.voter to true there and reload its agent");
         if (running.Any(member => !state.IsNonVoter(member.Name) && Fitness.WhyDeclines(member.Report) is null))
         {
-            reasons.Add("if the causes above cannot be removed, and no newer copy of the data can be recovered, run 'patroni-raft remove': the cluster "
+            reasons.Add("if the causes above cannot be removed, and no newer copy of the data can be recovered, run 'patroni-raft remove CLUSTER': the cluster "
                 + "then forgets its timeline history and adopts the remaining data. All commits that only other members have are lost; "
                 + "see docs/data-protection.md");
         }

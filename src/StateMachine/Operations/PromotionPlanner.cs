@@ -55,7 +55,7 @@ internal sealed class PromotionPlanner() : OperationPlanner<PromotionParameters>
         if (state.Members.Keys.Where(state.AwaitsRebuild).ToArray() is [_, ..] stale && !(parameters.Force && stale.Contains(leader)))
         {
             return NotReady($"an interrupted rebuild left old data on {string.Join(", ", stale)}; "
-                + (stale.Contains(leader) ? "run 'patroni-raft dr rebuild', or use --force to promote that data" : "run 'patroni-raft reinit' there"));
+                + (stale.Contains(leader) ? "run 'patroni-raft dr rebuild', or use --force to promote that data" : "run 'patroni-raft reinit CLUSTER MEMBER' there"));
         }
         // With a token, the leader checks the remote primary again right before the promotion.
         PromotionRisk? risk = token is not null && input.Site is null ? null : PromotionRules.WhatIsLost(input.Site, token is not null);

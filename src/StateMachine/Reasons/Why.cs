@@ -227,7 +227,7 @@ internal static class Why
         "The name {0} belongs to the node at {1}. Give the node at {2} another name, or first remove the old node with 'patroni-raft "
             + "raft remove'.");
     public static readonly With<NodeName, string, string> OtherKind = new("peer.other-kind",
-        "{0} is registered as a {1} node. Remove {0} with 'patroni-raft raft remove' before adding it as a {2} node.");
+        "{0} is registered as a {1} node. Remove {0} with 'patroni-raft raft remove {0}' before adding it as a {2} node.");
     public static readonly With<string, NodeName> AddressTaken = new("peer.address-taken", "The Raft address {0} belongs to {1}.");
     public static readonly With<NodeName> PeerLeads = new("peer.leads",
         "{0} is the leader and cannot be removed. Run 'patroni-raft switchover' first.");
