@@ -1,6 +1,6 @@
 using System.Text;
 using Patroni.Raft.StateMachine.Values;
-using static Patroni.Raft.Postgres.Processes.ShellWords;
+using static Patroni.Raft.Postgres.ShellWords;
 
 namespace Patroni.Raft.Postgres;
 

@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
@@ -49,6 +50,13 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         if (RestoreRules.WhyNotBegun(site, method.Name, method.MapTablespaces) is { } refusal)
         {
             throw new CliException(refusal);
+        }
+
+        // A restore can take hours, and the repository already knows the version.
+        if (settings.Repository is { } repository && method == repository.RestoreMethod && target.Time is { } time)
+        {
+            RepositoryContents contents = await new PgBackRest(repository).ReadAsync(cancellation);
+            if (copy.WhyOtherVersion(contents.Backups.LastOrDefault(one => one.Ended < time)?.Major) is { } mismatch) throw new CliException(mismatch);
         }
 
         var ends = await TimelineEnds.ReadAsync(cluster, cancellation);

@@ -83,7 +83,7 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>The archived WAL files of a backup's database system.</summary>
     public Task<WalSet> ListWalAsync(StoredBackup backup, CancellationToken cancellation) => ListWalAsync(backup, "", null, cancellation);
 
-    /// <summary>The history files, and at least the segments from a backup on. The directories of older WAL, which can number thousands, are not read.</summary>
+    /// <summary>The history files, and at least the segments from a backup on. The many directories of older WAL are not read.</summary>
     public async Task<WalSet> ListWalSinceAsync(StoredBackup backup, CancellationToken cancellation)
     {
         List<string> directories = [];

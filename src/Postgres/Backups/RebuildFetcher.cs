@@ -1,5 +1,5 @@
 using Patroni.Raft.Linux;
-using static Patroni.Raft.Postgres.Processes.ShellWords;
+using static Patroni.Raft.Postgres.ShellWords;
 
 namespace Patroni.Raft.Postgres.Backups;
 

@@ -6,7 +6,7 @@ using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
-using static Patroni.Raft.Postgres.Processes.ShellWords;
+using static Patroni.Raft.Postgres.ShellWords;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

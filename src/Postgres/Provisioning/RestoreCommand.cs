@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
-using static Patroni.Raft.Postgres.Processes.ShellWords;
+using static Patroni.Raft.Postgres.ShellWords;
 
 namespace Patroni.Raft.Postgres.Provisioning;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
@@ -30,12 +29,6 @@ public sealed partial class RestoredCopy
     /// <param name="cancellation">Kills what runs.</param>
     public async Task<string?> MakeAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
-        // A restore can take hours, and the repository already knows the version.
-        if (settings.Repository is { } repository && method == repository.RestoreMethod && plan.Target.Time is { } target)
-        {
-            RepositoryContents contents = await new PgBackRest(repository).ReadAsync(cancellation);
-            if (WhyOtherVersion(contents.Backups.LastOrDefault(one => one.Ended < target)?.Major) is { } refusal) return refusal;
-        }
         (string Why, DateTimeOffset Time)? rejected = null;
         while (true)
         {
@@ -63,7 +56,8 @@ public sealed partial class RestoredCopy
         }
     }
 
-    private string? WhyOtherVersion(int? major) => major is null || major == DataDirectory.ReadMajorVersion(inUse, out _) ? null
+    /// <summary>Why a backup of a major version cannot be recovered here, or null.</summary>
+    public string? WhyOtherVersion(int? major) => major is null || major == DataDirectory.ReadMajorVersion(inUse, out _) ? null
         : $"the backup for that target is of PostgreSQL {major}, which the cluster no longer runs. Restore it into a new cluster (see docs/backup.md)";
 
     private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace Patroni.Raft.Postgres.Processes;
+namespace Patroni.Raft.Postgres;
 
 /// <summary>Splits a configured command line into words as a POSIX shell would, without expanding anything and without a shell.</summary>
 internal static class ShellWords
