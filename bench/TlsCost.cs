@@ -7,33 +7,48 @@ internal static class TlsCost
 
     public static async Task PrintAsync(Workplace workplace, TimeSpan idle, int switchovers, CancellationToken cancellation)
     {
-        // One after the other, because two clusters would share the pages of the program.
-        (Footprint plain, double plainMs) = await MeasureAsync(workplace, usesTls: false, idle, switchovers, cancellation);
-        (Footprint tls, double tlsMs) = await MeasureAsync(workplace, usesTls: true, idle, switchovers, cancellation);
+        // Memory is measured for one cluster at a time, because two clusters would share the pages of the program.
+        await using PatroniRaftCluster without = new(workplace, new(Timing.OursUsual) { HasPassword = true }, "tcp");
+        Footprint plain = await MeasureIdleAsync(without, usesTls: false, idle, cancellation);
+        await without.StopAgentsAsync();
+        await using PatroniRaftCluster with = new(workplace, new(Timing.OursUsual) { HasPassword = true }, "tcp");
+        Footprint tls = await MeasureIdleAsync(with, usesTls: true, idle, cancellation);
+        await StartAsync(without, cancellation);
+
+        // The switchovers alternate, so that a change in the machine's speed affects both clusters alike.
+        List<double> plainMs = [], tlsMs = [];
+        while (tlsMs.Count < switchovers)
+        {
+            plainMs.Add(await OutageMsAsync(without));
+            tlsMs.Add(await OutageMsAsync(with));
+        }
         Console.WriteLine($"{Report.Heading(workplace)}; {Timing.OursUsual}; idle for {idle.TotalSeconds} s; {switchovers} switchovers.\n");
         Console.WriteLine("| | plain | managed TLS | ratio |\n|---|---|---|---|");
-        Row("Write outage of a switchover, median, ms", plainMs, tlsMs);
+        foreach ((string name, int rank) in new[] { ("lower quartile", switchovers / 4), ("median", switchovers / 2), ("upper quartile", switchovers * 3 / 4) })
+            Row($"Write outage of a switchover, {name}, ms", plainMs.Order().ElementAt(rank), tlsMs.Order().ElementAt(rank));
         Row("Memory of three idle nodes (PSS), MiB", plain.PssMib, tls.PssMib);
         Row("CPU of three idle nodes, % of a core", plain.CpuPercentOfACore, tls.CpuPercentOfACore);
+
+        async Task<double> OutageMsAsync(PatroniRaftCluster cluster) =>
+            (await Scenarios.SwitchoverAsync(cluster).WaitAsync(cancellation)).LongestGap.TotalMilliseconds;
 
         static void Row(string title, double without, double with) => Console.WriteLine($"| {title} | {without:0.0} | {with:0.0} | {with / without:0.00} |");
     }
 
-    private static async Task<(Footprint Idle, double SwitchoverMs)> MeasureAsync(
-        Workplace workplace, bool usesTls, TimeSpan idle, int switchovers, CancellationToken cancellation)
+    private static async Task<Footprint> MeasureIdleAsync(PatroniRaftCluster cluster, bool usesTls, TimeSpan idle, CancellationToken cancellation)
     {
-        await using PatroniRaftCluster cluster = new(workplace, new(Timing.OursUsual) { HasPassword = true }, "tcp");
-        cluster.Start();
-        await cluster.WaitHealthyAsync(Limit).WaitAsync(cancellation);
+        await StartAsync(cluster, cancellation);
         if (usesTls) await cluster.CommandAsync("tls", "enable");
 
         // As after init and join, the agents start with their certificates.
         await cluster.StopAgentsAsync();
+        await StartAsync(cluster, cancellation);
+        return await Footprint.MeasureAsync(cluster, idle).WaitAsync(cancellation);
+    }
+
+    private static async Task StartAsync(PatroniRaftCluster cluster, CancellationToken cancellation)
+    {
         cluster.Start();
         await cluster.WaitHealthyAsync(Limit).WaitAsync(cancellation);
-        Footprint footprint = await Footprint.MeasureAsync(cluster, idle).WaitAsync(cancellation);
-        List<double> gaps = [];
-        while (gaps.Count < switchovers) gaps.Add((await Scenarios.SwitchoverAsync(cluster).WaitAsync(cancellation)).LongestGap.TotalMilliseconds);
-        return (footprint, gaps.Order().ElementAt(switchovers / 2));
     }
 }
