@@ -43,5 +43,6 @@ public sealed class S3RepositoryTests
         await cluster.RefusedAsync("already has backups", ["backup", "setup", "-c", b.File, "--repo", .. bucket]);
         await cluster.SetUpAsync(b, ["--force", "--repo", .. bucket]);
         await cluster.BackupAsync(b, "verify");
+        Assert.Equal("", await cluster.WarningsAsync(b));
     });
 }
