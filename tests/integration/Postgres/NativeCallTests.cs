@@ -15,7 +15,8 @@ public sealed class NativeCallTests
 {
     private const BindingFlags All = BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Static | BindingFlags.Instance | BindingFlags.DeclaredOnly;
 
-    private const string Headers = "dirent errno fcntl grp locale poll pwd sched signal spawn stddef stdio stdlib time unistd sys/eventfd sys/file sys/ioctl "
+    private const string Headers =
+        "dirent errno fcntl grp locale malloc poll pwd sched signal spawn stddef stdio stdlib time unistd sys/eventfd sys/file sys/ioctl "
         + "sys/mman sys/prctl sys/resource sys/shm sys/socket sys/stat sys/syscall sys/timerfd sys/un sys/wait linux/capability linux/if_packet "
         + "linux/inet_diag linux/rtnetlink linux/tcp linux/watchdog";
 
