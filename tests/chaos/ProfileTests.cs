@@ -126,7 +126,9 @@ public sealed class ProfileTests
             if (outage > bound && profile.Slowness with { Archive = 0 } == Slowness.None)
                 Fail([$"the outage exceeds {bound.TotalSeconds} s"]);
         }
-        Verdict verdict = Checker.Judge(history = await workload.EndAsync());
+        // The profile has fast failover: until its lease ends, a cut-off primary serves reads and local commits, but no synchronous commit.
+        history = await workload.EndAsync() with { LeaseNotAwaited = TimeSpan.FromSeconds(Ttl) };
+        Verdict verdict = Checker.Judge(history);
         report.Tell(verdict, workload.Ledger, []);
         Fail(verdict.Anomalies.Take(30));
     }
