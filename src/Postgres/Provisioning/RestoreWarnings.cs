@@ -15,7 +15,8 @@ internal static class RestoreWarnings
         if (await server.ScalarAsync("SELECT pg_catalog.string_agg(subname, ', ') FROM pg_catalog.pg_subscription", cancellation) is { Length: > 0 } names)
         {
             warnings.Add($"These subscriptions will skip the changes that they received after the restored time: {names}. "
-                + "To resynchronize one, drop it, empty its tables, and create it again");
+                + "To resynchronize one, drop it, empty its tables, and create it again. DROP SUBSCRIPTION also drops the slot on the publisher, "
+                + "so leave the subscription disabled if another cluster still uses that slot");
         }
         if (await server.ScalarAsync("SELECT pg_catalog.count(*)::text FROM pg_catalog.pg_prepared_xacts", cancellation) is not "0" and var count)
         {
