@@ -4,7 +4,7 @@ namespace Patroni.Raft.StateMachine.Values;
 public static class FeatureLevels
 {
     /// <summary>Highest feature level this program understands; members report it, Apply never compares with it, or versions would disagree.</summary>
-    public const int SupportedFeatureLevel = 8;
+    public const int SupportedFeatureLevel = 9;
 
     /// <summary>The feature level from which the log knows <see cref="Commands.ReportFenced"/>.</summary>
     public const int FencesReportedLevel = 2;
