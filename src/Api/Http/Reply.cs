@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
@@ -46,7 +45,13 @@ internal static class Reply
         response.ContentType = contentType;
         response.ContentLength = before.Length + content.Length;
         if (HttpMethods.IsHead(context.Request.Method)) return Task.CompletedTask;
-        response.BodyWriter.Write(before);
+        if (!before.IsEmpty)
+        {
+            // Without a size, the memory pool of a port that is shared with Raft returns an empty buffer.
+            before.CopyTo(response.BodyWriter.GetSpan(before.Length));
+            response.BodyWriter.Advance(before.Length);
+        }
+
         ValueTask<System.IO.Pipelines.FlushResult> written = response.BodyWriter.WriteAsync(content, context.RequestAborted);
         return written.IsCompletedSuccessfully ? Task.CompletedTask : written.AsTask();
     }
