@@ -163,7 +163,10 @@ internal static class ClusterGuards
     private static ImmutableArray<Guard> Detached =>
     [
         Promoted<PledgeDetached>("synchronous fast failover is possible", static (asked, _, _) =>
-            ClusterChecks.ArePossible(asked.State) ? null : new(OutcomeCode.RequestConflict, Why.PledgesOff.Of())),
+            ClusterChecks.ArePossible(asked.State)
+            && !(asked.State.FeatureLevel >= FeatureLevels.ExtendedLeaseLevel && ClusterChecks.IsLeaseExtended(asked.State))
+                ? null
+                : new(OutcomeCode.RequestConflict, Why.PledgesOff.Of())),
         Promoted<PledgeDetached>("the standby is in the synchronous set", static (asked, led, c) =>
             asked.State.Sync.Contains(c.Node, c.Incarnation) ? null : new(OutcomeCode.NotReady, Why.PledgeOutsideSet.Of(c.Node, led.Lease.Holder))),
         Promoted<PledgeDetached>("the standby's agent has not restarted and reported since it sent the command", static (asked, _, c) =>

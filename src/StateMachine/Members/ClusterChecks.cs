@@ -22,6 +22,12 @@ public static class ClusterChecks
         && state.Leadership is Led { Lease: { Unbounded: false } lease } && lease.Epoch.Generation == state.Generation && state.Sync.Leader == lease.Holder;
 
     /// <summary>
+    /// Whether the lease is longer than <c>ttl</c>, as during a restart of the agent. After a fast failover, its holder
+    /// would stay writable and keep the virtual IP for all that time.
+    /// </summary>
+    public static bool IsLeaseExtended(ClusterState state) => state.Lease?.TtlMs > state.Settings.TtlMs;
+
+    /// <summary>
     /// Why a report cannot be what PostgreSQL did, or null. Elections refuse candidates whose history lacks the newest promotion, hence
     /// the next promotion grows out of it; a report that does not would make them refuse everybody who is right.
     /// </summary>

@@ -51,7 +51,8 @@ public static class PledgeRules
             : null;
 
     /// <summary>The primary whose life this synchronous standby judges, or null.</summary>
-    private static NodeName? Watched(NodeView view) => view.StateIsCurrent ? Reached(view) : null;
+    private static NodeName? Watched(NodeView view) =>
+        view.StateIsCurrent && !ClusterChecks.IsLeaseExtended(view.State) ? Reached(view) : null;
 
     /// <summary>When the watched primary is to be reached next, CLOCK_BOOTTIME milliseconds.</summary>
     /// <param name="view">The view of the node that watches it.</param>
@@ -67,7 +68,8 @@ public static class PledgeRules
     /// Standbys that have made the promise of failsafe mode cannot.
     /// </summary>
     internal static long? NextCheckMs(NodeView view) =>
-        view is { Server: PrimaryServer, Lease.ByPromises: false } && view.State.Leader == view.Self && ClusterChecks.ArePossible(view.State)
+        view is { Server: PrimaryServer or ServerRefusing, Lease.ByPromises: false }
+        && view.State.Leader == view.Self && ClusterChecks.ArePossible(view.State)
             ? Math.Max(view.Observed.Raft.Timers.LeaseAtMs + Limits.PledgeRenewalMs + AlarmedMs, view.NowMs + AlarmedMs)
             : null;
 
@@ -125,7 +127,18 @@ public static class PledgeRules
     /// </summary>
     public static bool IsSilenced(NodeView view) =>
         view.State is { Settings.SynchronousFastFailover: true, Sync.Leader: not null } && view.Lease is not { Unbounded: true }
-        && !(view.Server is PrimaryServer server && CanAcknowledge(view.Observed.Sync.Names, WithoutUnreached(view, StandbyPulse.WithoutLost(view, server))));
+        && view.Server switch
+        {
+            PrimaryServer server =>
+                !CanAcknowledge(view.Observed.Sync.Names, WithoutUnreached(view, StandbyPulse.WithoutLost(view, server))),
+            // The agent cannot see the standbys, but each renewal proves that they have not replaced this primary (G15).
+            ServerRefusing => MayBeReplaced(view),
+            _ => true,
+        };
+
+    /// <summary>Whether the last renewal is so old that the standbys may be about to give up this primary.</summary>
+    private static bool MayBeReplaced(NodeView view) =>
+        IsRenewalLate(view) && view.NowMs - view.Observed.Raft.Timers.LeaseAtMs >= OfferedMs;
 
     /// <summary>
     /// PostgreSQL keeps the connection of a standby beyond a partition, above all while nothing is written. Without renewals, only the standbys whose hosts
@@ -133,7 +146,7 @@ public static class PledgeRules
     /// </summary>
     private static PrimaryServer WithoutUnreached(NodeView view, PrimaryServer server)
     {
-        if (!IsRenewalLate(view) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs < OfferedMs) return server;
+        if (!MayBeReplaced(view)) return server;
         foreach ((NodeName node, StandbyPulse pulse) in view.Memory.Sync.Pulses)
         {
             if (view.NowMs - pulse.ReachedMs >= OfferedMs && ServerFacts.RowOf(server, node) is { } row)

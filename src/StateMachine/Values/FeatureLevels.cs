@@ -39,6 +39,12 @@ public static class FeatureLevels
     /// <summary>The feature level from which the log knows <see cref="Commands.PledgeDetached"/> and <c>synchronous_fast_failover</c>.</summary>
     public const int PledgesLevel = 5;
 
+    /// <summary>The feature level from which the log refuses a fast failover under an extended lease.</summary>
+    public const int ExtendedLeaseLevel = 9;
+
+    /// <summary>The feature level from which the log knows <c>primary_recovery_timeout</c>.</summary>
+    public const int RecoveryTimeoutLevel = 9;
+
     /// <summary>The feature level from which the log knows <see cref="Commands.FollowRemote"/>, and <c>standby_cluster</c> has an effect.</summary>
     public const int StandbyClusterLevel = 5;
 

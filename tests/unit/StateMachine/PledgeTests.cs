@@ -283,6 +283,8 @@ public sealed class PledgeTests
             .WithServer(new ServerRefusing(PostgresRole.Primary, "28000", "no pg_hba.conf entry", 0))
             .WithLease(new(cluster.Lease.Epoch, 110_000, false));
         Assert.True(PledgeRules.IsSilenced(refusing));
+        Assert.True(PledgeRules.IsSilenced(refusing.WithLeaseAtMs(refusing.NowMs - 1_900)));
+        Assert.False(PledgeRules.IsSilenced(refusing.WithLeaseAtMs(refusing.NowMs - 1_200)));
         Assert.False(PledgeRules.IsSilenced(refusing.WithLease(refusing.Lease! with { Unbounded = true })));
         cluster.Accept(new PatchConfig("""{"synchronous_mode":null}""", 0));
         cluster.Accept(new SetSyncState(cluster.Lease.Epoch, cluster.State.Sync.Version, null, [], 0));
@@ -317,5 +319,21 @@ public sealed class PledgeTests
         var server = new PrimaryServer(new(1), new(1000), new(1), new(900), [])
         { Standbys = [new("b", true, new(1000), new(1000), new(1000)), new("c", false, new(1000), new(1000), new(1000))] };
         Assert.Equal(expected, PledgeRules.CanAcknowledge(new(names, true), server));
+    }
+
+    [Fact]
+    public void Extended_lease_allows_no_fast_failover()
+    {
+        var extension = new RenewLeader(cluster.Lease.Epoch, A, 310_000, false, new(1000), cluster.Lease.Slots);
+        cluster.Accept(extension with { LastRenewalIndex = cluster.Lease.LastRenewalIndex });
+        Assert.Equal("follow.not-streaming", NodeDecisions.Decide(Standby(ContactKind.Refused, 4_000)).Rule);
+        // An older agent may still send the command, and older agents accept it.
+        cluster.Accept(Pledge(cluster, "b"));
+
+        cluster.Accept(new RaiseFeatureLevel(FeatureLevels.ExtendedLeaseLevel));
+        cluster.Refuse(OutcomeCode.RequestConflict, Pledge(cluster, "c"));
+
+        cluster.Renew(1000);
+        cluster.Accept(Pledge(cluster, "c"));
     }
 }
