@@ -3,11 +3,13 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
+using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Instance;
@@ -75,6 +77,7 @@ public sealed partial class ActionExecutor
         DataDirectory.CorrectMode(instance.Settings.DataDir);
         AttachedDirectories.Learn(instance.Settings, control.SystemIdentifier, control.MajorVersion);
         (TimelineId? timeline, bool withoutArchive) = await SelectTimelineAsync(role, limits, cancellation);
+        if (role is ConfiguredRole.Standby) await SkipAbandonedRecordAsync(control, cancellation);
         ConfigurationWrite write = await files.WriteAsync(role, control.MajorVersion, cancellation);
         if (write is ConfigurationWrite.Refused refused) return (new(refused.Reason), false);
         keepsAccess = write is ConfigurationWrite.Written { KeepsAccess: true };
@@ -148,6 +151,22 @@ public sealed partial class ActionExecutor
             own => TimelineRules.SkipsAfter(state, own), leader, isForeign ?? !withoutArchive, cancellation);
         if (selected is { } target) LogFixedTimeline(target.Value);
         return (selected, withoutArchive);
+    }
+
+    /// <summary>Creates the <see cref="ForkSegment"/> of a standby that is marked as following the current leader.</summary>
+    private async Task SkipAbandonedRecordAsync(ControlData control, CancellationToken cancellation)
+    {
+        if (CurrentState?.Invoke() is not { Leadership: Led led } state || TimelineRules.Recorded(state) is not { } recorded) return;
+        string data = instance.Settings.DataDir;
+        var timelines = new ForeignTimelines(instance.Settings);
+        foreach (Promotion promotion in state.Lineage)
+        {
+            var segment = new ForkSegment(data, control, promotion);
+            if (!segment.IsNeeded(cancellation)) continue;
+            if (FollowMarkFile.Read(data, self, DataIncarnation.Read(data, self))?.IsFor(led.Promotion) != true) return;
+            await timelines.CopyHistoryAsync(recorded, AddressOf(state, led.Lease.Holder), cancellation);
+            if (timelines.HasHistory(promotion.Timeline)) segment.Create();
+        }
     }
 
     private async Task<ActionOutcome> StartStandbyAsync(StartStandbyAction start, ActionContext context, CancellationToken cancellation)

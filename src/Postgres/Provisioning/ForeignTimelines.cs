@@ -62,13 +62,19 @@ public sealed class ForeignTimelines(PostgresSettings settings)
         if (!skipsNumber(own) && (RestoreCommand.Of(settings) is null || !(isForeign || mayBeArchived))) return null;
         // PostgreSQL does not start with a target whose history it cannot find, and an election needs this member.
         if (leader is null && own < recorded && !HasHistory(recorded) && await IsArchivedAsync(recorded, Limit, cancellation) == false) return own;
+        await CopyHistoryAsync(recorded, leader, cancellation);
+        // A cascading standby may not reach the leader. It gets the history by streaming.
+        return own < recorded && !HasHistory(recorded) && RestoreCommand.Of(settings) is null ? null : recorded;
+    }
+
+    /// <summary>Stores the history file of the leader's timeline, if that is missing and the leader responds.</summary>
+    public async Task CopyHistoryAsync(TimelineId recorded, PostgresAddress? leader, CancellationToken cancellation)
+    {
         if (recorded.Value > 1 && !File.Exists(FileOf(recorded)) && leader is { } address
             && (await LeaderInspection.ReadAsync(address, settings, Limit, cancellation)).Leader?.History is { } history && history.Timeline == recorded)
         {
             Store(recorded, TextOf(history.Ancestors));
         }
-        // A cascading standby may not reach the leader. It gets the history by streaming.
-        return own < recorded && !HasHistory(recorded) && RestoreCommand.Of(settings) is null ? null : recorded;
     }
 
     /// <summary>

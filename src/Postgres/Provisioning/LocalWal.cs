@@ -21,24 +21,32 @@ public static class LocalWal
         TimelineId timeline = timelines.Current;
         Lsn needed = timelines.KnownEnd(timeline);
         if (timelines.History(DataDirectory.NewestWal(dataDir)) is not { } history || !history.Contains(timeline, needed)) return null;
-        ulong last = needed.Value - 1;
-        // No record begins in the last segment if a long one fills it.
-        Lsn? end = EndOn(timeline, new(last - (last % (ulong)control.WalSegmentSizeBytes))) ?? EndOn(timeline, control.CheckpointLocation);
+        Lsn? end = EndOfTimeline(dataDir, control, cancellation);
         if (end is null || end.Value < needed) return null;
         while (timeline != history.Timeline)
         {
             Lsn fork = history.EndOf(timeline)!.Value;
             if (end.Value < fork) return null;
             timeline = history.Ancestors.FirstOrDefault(next => next.Timeline > timeline)?.Timeline ?? history.Timeline;
-            if ((end = EndOn(timeline, fork)) is null) return null;
+            if ((end = EndOn(dataDir, control, timeline, fork, cancellation)) is null) return null;
         }
         return new(timeline, end.Value.As<ProvenEnd>(),
             [.. history.Ancestors.TakeLast(HistoryEntries).Select(static left => new TimelineFork(left.Timeline, left.SwitchPoint))]);
+    }
 
-        Lsn? EndOn(TimelineId id, Lsn from)
-        {
-            using var reader = new WalReader(Path.Combine(dataDir, "pg_wal"), id, control.WalSegmentSizeBytes, cancellation);
-            return reader.Read(from).Select(static record => (Lsn?)record.End).LastOrDefault();
-        }
+    /// <summary>The end of the valid records on the timeline of the control file; null when there are none.</summary>
+    internal static Lsn? EndOfTimeline(string dataDir, ControlData control, CancellationToken cancellation)
+    {
+        var timelines = new LocalTimelines(dataDir, control);
+        ulong last = timelines.KnownEnd(timelines.Current).Value - 1;
+        // No record begins in the last segment if a long one fills it.
+        return EndOn(dataDir, control, timelines.Current, new(last - (last % (ulong)control.WalSegmentSizeBytes)), cancellation)
+            ?? EndOn(dataDir, control, timelines.Current, control.CheckpointLocation, cancellation);
+    }
+
+    private static Lsn? EndOn(string dataDir, ControlData control, TimelineId timeline, Lsn from, CancellationToken cancellation)
+    {
+        using var reader = new WalReader(Path.Combine(dataDir, "pg_wal"), timeline, control.WalSegmentSizeBytes, cancellation);
+        return reader.Read(from).Select(static record => (Lsn?)record.End).LastOrDefault();
     }
 }

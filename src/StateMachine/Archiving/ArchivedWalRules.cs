@@ -44,6 +44,7 @@ public static class ArchivedWalRules
                 : ArchiveNeed.Needed;
         }
         if (SincePromotion(state).Any(past => past is VacancyOpened { ShutdownLsn: { IsValid: true } shutdown } && end.Lsn > shutdown)) return ArchiveNeed.None;
+        if (WinsWithEveryCommit(view, data)) return ArchiveNeed.None;
         long segment = SegmentRange.SegmentOf(end.Lsn, segmentBytes);
         if (ArchiveState.Of(state) is { } archive && new WalSet(archive.Settled).Contains(SegmentRange.Of(end.Timeline, segment))) return ArchiveNeed.Needed;
         bool? isArchived = view.Observed.Postgres.SegmentProbe is { } probe && IsCurrent(view, probe) ? probe.IsFound : null;
@@ -81,6 +82,22 @@ public static class ArchivedWalRules
     /// <summary>Whether a probe asks for that segment, and began after the primary was lost.</summary>
     internal static bool IsCurrent(NodeView view, ArchiveProbe probe) =>
         probe.File == NextSegment(view) && probe.BeganMs >= view.Observed.Raft.Timers.VacancyAtMs;
+
+    /// <summary>
+    /// Whether the election proves that this member has every acknowledged commit if it wins. In quorum mode, that proof
+    /// needs the answers of other standbys. While they are missing, the archive may be the only source of a commit.
+    /// </summary>
+    private static bool WinsWithEveryCommit(NodeView view, PresentData data)
+    {
+        SyncState sync = view.State.Sync;
+        if (view.State.FeatureLevel < FeatureLevels.SynchronousLevel || !sync.Covers(view.Self, data.Incarnation)) return false;
+        // The winner of an election becomes the leader of the set. A former primary wrote all that it archived, so if it
+        // lacks an archived segment, its data has gone back in time.
+        if (sync.Leader == view.Self) return view.State.LatestPromotion?.Node != view.Self;
+        return sync.Quorum <= sync.Standbys.Count(other => other.Node != view.Self
+            && view.State.Members.GetValueOrDefault(other.Node) is { Presence: MemberPresence.Alive, Report.IsReverted: false } member
+            && member.Report.Incarnation == other.Incarnation);
+    }
 
     private static WalPosition? EndOf(NodeView view) =>
         view.Server is StandbyServer { EndOfWal.IsValid: true } standby ? new(standby.Timeline, standby.ReachedLsn)

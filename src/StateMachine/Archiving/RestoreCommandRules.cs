@@ -32,6 +32,8 @@ public static class RestoreCommandRules
         if (view.Server is PrimaryServer || (!isSuspended && !MaySuspend(view.Observed))) return false;
         if (state.Leadership is not Led led)
         {
+            // The former primary may still archive WAL that the winner does not have.
+            if (state is { IsStandbyCluster: false, Lease.Former: not null } && state.Leader != view.Self) return true;
             // A look from before the election may lack the last WAL. A member that cannot win needs no archive.
             if (isSuspended && (view.SeenBeforeVacancy || (state.Leader ?? state.Vacancy?.Candidate ?? view.Self) != view.Self)) return true;
             // A restart forgets that the member has streamed.
@@ -49,7 +51,8 @@ public static class RestoreCommandRules
         }
         ReplicationMemory seen = view.Memory.Replication;
         long idleMs = view.NowMs - Math.Max(seen.StreamedMs, isSuspended ? Math.Max(seen.Replayed.AtMs, view.Server.Recovery.WithoutArchiveSinceMs ?? 0) : 0);
-        return idleMs < WithoutStreamMs && (isSuspended || (IsSlow(view) && seen.StreamedMs > 0));
+        bool prefersStream = IsSlow(view) || (view.Server is StandbyServer standby && MayPassFork(state, standby.Timeline));
+        return idleMs < WithoutStreamMs && (isSuspended || (prefersStream && seen.StreamedMs > 0));
     }
 
     /// <summary>Whether the running call should be ended by a restart, because the member loses nothing without the archive.</summary>
@@ -81,6 +84,7 @@ public static class RestoreCommandRules
         // A restored backup needs the archive to become consistent.
         bool isRewound = view.Memory.Actions.Last is { Kind: ActionKind.Rewind };
         if (upstream is null || !CanStream(view) || (data.NeverConsistent && !isRewound)) return ArchiveUse.Always;
+        if (MayPassFork(view.State, data.Timeline)) return ArchiveUse.Never;
         // Commits may wait for a former primary, and the new primary has all WAL that it needs.
         return isRewound || !data.IsStandby || IsSlow(view) || IsFatal(view) ? ArchiveUse.Never : ArchiveUse.IfFast;
     }
@@ -135,6 +139,13 @@ public static class RestoreCommandRules
     internal static bool BlocksCommits(NodeView view) => view.State.Settings.SynchronousModeStrict
         && !view.State.Sync.Standbys.Any(standby => standby.Node != view.Self
             && view.State.Members.GetValueOrDefault(standby.Node) is { Presence: MemberPresence.Alive, Report.ReplicationState: "streaming" });
+
+    /// <summary>
+    /// Whether the archive may have WAL of this timeline that the leader lacks. PostgreSQL falls back to the segments of an
+    /// earlier timeline (XLogFileReadAnyTLI), replays them past the fork, and then needs pg_rewind.
+    /// </summary>
+    private static bool MayPassFork(ClusterState state, TimelineId timeline) =>
+        !state.IsStandbyCluster && timeline < state.LatestPromotion?.Timeline;
 
     private static bool MaySuspend(NodeObservation world) =>
         world.Traits.RestoresFromArchive && CanReload(world) && world.Postgres.TimelineProbe is not { IsFound: true };

@@ -70,6 +70,8 @@ public static class RecoveryDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop)) return null;
         if (standby.Recovery.FixedTimeline is { IsKnown: true } former && former != latest.Timeline)
             return Stop($"recovery_target_timeline is fixed at {former}");
+        if (AwaitsAbandonedRecord(view, latest, standby) && !view.State.Settings.Pause)
+            return Stop("recovery waits for the rest of a WAL record that the former primary did not finish sending");
         // PostgreSQL may have made an abandoned timeline its target, and then never accepts the recorded one.
         if (standby.Recovery.FixedTimeline != latest.Timeline && view.Observed.Directory.FollowMark?.IsFor(latest) != true
             && TimelineRules.SkipsAfter(view.State, standby.Timeline))
@@ -82,6 +84,15 @@ public static class RecoveryDecisions
         Decision Stop(string reason) => Decision.Do(NodeRule.FollowRecordedTimeline, $"{reason}; restarting PostgreSQL to follow timeline {latest.Timeline}",
             new RunAction(new StopAction(false)));
     }
+
+    /// <summary>
+    /// Whether an incomplete record at the fork breaks off at the end of a segment. PostgreSQL then requests the next segment
+    /// of the new timeline, which the leader has not written. The next start makes it request the segment of the fork.
+    /// </summary>
+    private static bool AwaitsAbandonedRecord(NodeView view, Promotion latest, StandbyServer standby) =>
+        standby.Timeline < latest.Timeline && view.State.SwitchPointOf(standby.Timeline) is { } fork
+        && (Lsn)standby.ReplayLsn == fork && standby.ReachedLsn > fork
+        && view.Observed.Postgres.SegmentBytes is > 0 and var bytes && standby.ReachedLsn.Value % (ulong)bytes == 0;
 
     /// <summary>The timelines of a standby cluster are made elsewhere, so a member that was fixed to one timeline must be restarted.</summary>
     internal static Decision? RestartForRemoteTimelines(NodeView view) =>

@@ -197,7 +197,8 @@ internal static class ReplicaDecisions
         if (standby.Timeline > latest.Timeline)
             return RepairDecisions.Diverged(view, led, $"this member's timeline {standby.Timeline} is newer than the leader's timeline {latest.Timeline}");
         Lsn reached = standby.ReachedLsn;
-        if (standby.Timeline < latest.Timeline && view.State.SwitchPointOf(standby.Timeline) is { } fork && reached > fork)
+        // Received WAL can end in an incomplete record. PostgreSQL replays all complete records before it streams again.
+        if (standby.Timeline < latest.Timeline && view.State.SwitchPointOf(standby.Timeline) is { } fork && standby.ReplayLsn > fork)
             return RepairDecisions.Diverged(view, led, $"this member has diverged: the cluster left timeline {standby.Timeline} at {fork}, but the local WAL continues to {reached}");
         if (RestoreRules.IsAbandoned(view.State, standby.Timeline))
             return RepairDecisions.Diverged(view, led, $"timeline {standby.Timeline} is not in the history of the leader's timeline {latest.Timeline}");

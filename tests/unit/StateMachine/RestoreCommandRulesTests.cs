@@ -128,6 +128,37 @@ public sealed class RestoreCommandRulesTests
         Assert.Null(ArchivedWalRules.FormerRestoreCommand(cluster.State));
     }
 
+    [Fact]
+    public void Lagging_quorum_standby_needs_the_archive_only_if_no_election_can_prove_its_commits()
+    {
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":"quorum"}""", 0));
+        cluster.Accept(cluster.Sync(1, "b", "c"));
+        cluster.Expire();
+        Assert.Equal(ArchiveNeed.None, ArchivedWalRules.Need(Standby(In(3), 0)));
+
+        cluster.Silence("c");
+        Assert.Equal(ArchiveNeed.Needed, ArchivedWalRules.Need(Standby(In(3), 0)));
+    }
+
+    [Fact]
+    public void Standby_does_without_the_archive_from_a_fast_election_until_it_streams_the_new_timeline()
+    {
+        cluster.Accept(new PatchConfig("""{"synchronous_mode":true,"synchronous_fast_failover":true}""", 0));
+        cluster.Accept(cluster.Sync(0, "c"));
+        cluster.Accept(new PledgeDetached(cluster.Lease.Epoch, new("c"), TestCluster.Data("c"), cluster.Lease.LastSignIndex, false));
+        cluster.Accept(cluster.Stand("b", In(5)));
+        cluster.Accept(cluster.Stand("c", In(5)));
+        Assert.True(RestoreCommandRules.Suspends(Standby(In(5), 0)));
+
+        cluster.Promote(2, 1, In(5));
+        NodeView view = Standby(In(5), 0);
+        view = view with { Memory = view.Memory with { Replication = new() { StreamedMs = view.NowMs - 5_000 } } };
+        var server = (StandbyServer)view.Server;
+        Assert.True(RestoreCommandRules.Suspends(view));
+        Assert.False(RestoreCommandRules.Suspends(view.WithServer(server with { MissingSegment = "000000010000000000000005" })));
+        Assert.False(RestoreCommandRules.Suspends(view.WithServer(server with { Timeline = new(2), IsStreaming = true })));
+    }
+
     private NodeView Standby(ulong end, long silentMs, RecoveryView? recovery = null) => TestCluster.Marked(cluster.View(B,
         new StandbyServer(new(1), new(end), new(end), null, false, [])
         { Recovery = (recovery ?? new()) with { RestoreSilentMs = silentMs, RestoreBusyMs = silentMs } })).Archiving();
