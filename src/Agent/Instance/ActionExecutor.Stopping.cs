@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
@@ -134,6 +135,8 @@ public sealed partial class ActionExecutor
         Task release = guards || consumers.Count > 0 ? ReleaseFeedsAsync(stop, awaitsConsumers ? [] : consumers, guards) : Task.CompletedTask;
         Task<int> late = EndLateConsumersAsync(stop, everyConsumer, awaitsConsumers ? consumers : [], context);
         if (archiver is not null) release = Task.WhenAll(release, LeaveArchiverAsync(archiver, stop));
+        if (context.Limits.ReceiversMs is { } patienceMs)
+            release = Task.WhenAll(release, EndLateReceiversAsync(stop, TimeSpan.FromMilliseconds(patienceMs)));
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
             // The limits of the stop hold on a disk that hangs, too.
@@ -181,6 +184,23 @@ public sealed partial class ActionExecutor
         if (cutOff + instance.Controller.EndProcesses([.. consumers.Except(awaited)]) is > 0 and var ended) LogSentAway(ended);
         return cutOff;
     }
+
+    /// <summary>
+    /// A receiver that does not read delays the shutdown checkpoint, and one that does not confirm it delays the exit.
+    /// Receivers stay connected while that checkpoint is written, so that healthy standbys get it.
+    /// </summary>
+    private async Task EndLateReceiversAsync(Task stop, TimeSpan patience)
+    {
+        while (await Task.WhenAny(stop, Task.Delay(patience)) != stop)
+        {
+            if (await ReadRunStateAsync() is null or ClusterRunState.ShuttingDown) continue;
+            if (instance.Controller.Current is not { } postmaster) return;
+            if (instance.Controller.EndProcesses([.. WalSenders.Of(postmaster.Pid)]) is > 0 and var ended) LogReceiversEnded(ended);
+        }
+    }
+
+    [LoggerMessage(Level = LogLevel.Information, Message = "Disconnecting {Count} WAL receivers that delay the shutdown")]
+    private partial void LogReceiversEnded(int count);
 
     /// <summary>For whom change feeds wait. Neither a start nor a promotion fails for it.</summary>
     private void WriteAwaited(ImmutableSortedSet<string> slots)

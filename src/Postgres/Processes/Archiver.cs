@@ -22,8 +22,7 @@ public sealed partial class Archiver
     public bool IsBusy => ProcFs.CommandLineOf(pid)?.Contains(" archiving ", StringComparison.Ordinal) == true || Command is not null;
 
     /// <summary>Whether the server still sends WAL to a standby or a consumer.</summary>
-    public bool HasSendersBeside =>
-        ProcFs.ChildrenOf(postmaster).Any(static child => ProcFs.CommandLineOf(child)?.Contains(": walsender ", StringComparison.Ordinal) == true);
+    public bool HasSendersBeside => WalSenders.Of(postmaster).Any();
 
     /// <summary>Finds a server's archiver, and marks its commands so that they can outlive the server.</summary>
     public static Archiver? Find(Postmaster? server, string dataDir)

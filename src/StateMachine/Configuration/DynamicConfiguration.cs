@@ -71,6 +71,9 @@ public sealed record DynamicConfiguration
     /// <summary>How long a primary may run without serving clients; 0 only reports it, and null derives the time from ttl.</summary>
     public long? PrimaryStallTimeoutMs { get; private init; }
 
+    /// <summary>How long the primary's crash recovery may take while a synchronous standby is ready; 0 for no such limit.</summary>
+    public long PrimaryRecoveryTimeoutMs { get; private init; }
+
     /// <summary>Postpones an election while WAL still arrives; 0 is off.</summary>
     public long PrimaryRaceBackoffMs { get; private init; }
 
@@ -217,6 +220,7 @@ public sealed record DynamicConfiguration
             PrimaryStartTimeoutMs = SettingReader.Milliseconds(d["primary_start_timeout"] ?? d["master_start_timeout"]) ?? 300_000,
             PrimaryStopTimeoutMs = SettingReader.Milliseconds(d["primary_stop_timeout"] ?? d["master_stop_timeout"]) ?? 0,
             PrimaryStallTimeoutMs = SettingReader.Milliseconds(d["primary_stall_timeout"]),
+            PrimaryRecoveryTimeoutMs = SettingReader.Milliseconds(d["primary_recovery_timeout"]) ?? 0,
             PrimaryRaceBackoffMs = SettingReader.Milliseconds(d["primary_race_backoff"]) ?? 0,
             SynchronousMode = remote is not null ? SynchronousMode.Off : ReadSynchronousMode(d["synchronous_mode"]),
             SynchronousModeStrict = SettingReader.Boolean(d["synchronous_mode_strict"]) ?? false,

@@ -31,6 +31,7 @@ public static partial class DynamicConfigurationRules
     private static int LevelOf(string key) => key switch
     {
         "primary_stall_timeout" => FeatureLevels.StallsLevel,
+        "primary_recovery_timeout" => FeatureLevels.RecoveryTimeoutLevel,
         "backup" => FeatureLevels.BackupsLevel,
         "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,
         "manage_synchronized_standby_slots" => FeatureLevels.StandbySlotsLevel,
@@ -82,6 +83,11 @@ public static partial class DynamicConfigurationRules
         notices.AddRange(SettingNotices.WithoutEffect(DynamicConfigurationSchema.Root, read.Document));
         notices.AddRange(PostgresqlSchema.RoleNotices(read.Postgresql.Document));
         notices.AddRange(PostgresqlSchema.RecoveryNotices(read.Postgresql.Document));
+        if (read.PrimaryRecoveryTimeoutMs > 0 && read.SynchronousMode == SynchronousMode.Off)
+        {
+            notices.Add("primary_recovery_timeout has no effect while synchronous_mode is off: primary_start_timeout applies");
+        }
+
         if (read.SynchronousFastFailover && read.SynchronousMode == SynchronousMode.Off)
         {
             notices.Add("synchronous_fast_failover has no effect while synchronous_mode is off: a failover waits for the lease");

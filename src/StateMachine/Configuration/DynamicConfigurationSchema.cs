@@ -48,6 +48,10 @@ public static class DynamicConfigurationSchema
             Ranged("primary_stall_timeout", SettingType.Duration,
                 "How long a primary may run without serving clients before a standby takes over. The default is ttl, but at least 15 s. 0 only reports the stall.",
                 0, LeaseTimings.MaxMs, "", Dynamic),
+            Ranged("primary_recovery_timeout", SettingType.Duration,
+                "With synchronous_mode: how long the primary's crash recovery may take before a ready synchronous standby takes over. "
+                    + "With 0, only primary_start_timeout applies.",
+                0, LeaseTimings.MaxMs, "0", Dynamic),
             Ranged("primary_race_backoff", SettingType.Duration, "Maximum delay of a leader election while WAL from the old primary is still arriving.",
                 0, LeaseTimings.MaxMs, "0", Dynamic),
             Choice("synchronous_mode", "Synchronous replication managed by the cluster.", ["quorum"], "off", Dynamic, type: SettingType.BooleanOrChoice),

@@ -17,6 +17,8 @@ public sealed record ActionLimits
     public StepLimit Shutdown { get; init; }
     /// <summary>After this time a shutdown disconnects the consumers of unmanaged logical slots.</summary>
     public long ConsumersMs { get; init; }
+    /// <summary>How long a shutdown waits for WAL receivers of any kind; null if they must get the last WAL now.</summary>
+    public long? ReceiversMs { get; init; }
     /// <summary>How long the data directory is kept for a running <c>archive_command</c>, which may not have opened its file yet.</summary>
     public long? ArchiveCallMs { get; init; }
     /// <summary>After this time the action ends, and PostgreSQL continues to start.</summary>

@@ -43,6 +43,9 @@ internal static class LeaderDecisions
                     new RunAction(new StopAction(false)));
             case ServerStarting starting when IsOverdue(view, starting.SinceMs):
                 return GiveUpStart(view, NotStarted(view));
+            case ServerStarting starting when CrashRules.YieldsRecovery(view, starting):
+                return GiveUpStart(view,
+                    $"crash recovery took more than {view.State.Settings.PrimaryRecoveryTimeoutMs / 1000d:0.#} s (primary_recovery_timeout)");
             // It serves clients all the same: what its agent may not ask takes no working primary away from them.
             case ServerRefusing refusing:
                 return SwitchoverDecisions.SwitchAway(view) ?? Decision.Wait(NodeRule.LeaderRefused, $"{refusing.Reason}; this member stays primary as long as its lease is renewed");

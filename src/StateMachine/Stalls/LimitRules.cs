@@ -13,6 +13,7 @@ namespace Patroni.Raft.StateMachine.Stalls;
 public static class LimitRules
 {
     private const long ConsumerMarginMs = 5_000, ShortestPatienceMs = 30_000, HungMs = 2_000, ShortHistoryMs = 3_000;
+    private const long ReceiverPatienceMs = 2_000;
     private const int MostHookDoublings = 10, MostPromotionDoublings = 4;
 
     /// <summary>The limits of an action that begins now.</summary>
@@ -38,7 +39,17 @@ public static class LimitRules
             BeforeStop = new(Follows(view) ? null : hookMs),
             Shutdown = Shutdown(view, action),
             ConsumersMs = action is StopAction { AwaitsConsumers: true } ? PatienceMs(view) / 2 : Math.Min(settings.TtlMs, pgCtlMs) / 2,
-            StartMs = action is StartPrimaryAction or StartStandbyAction ? Math.Min(startMs, pgCtlMs) : (action as RestartAction)?.TimeoutMs ?? startMs,
+            // After a restart in place, receivers continue where they were. A standby has no WAL that the leader lacks.
+            ReceiversMs = action is RestartAction || (Follows(view) && view is { Server: StandbyServer, State.Operation: null })
+                ? ReceiverPatienceMs
+                : null,
+            StartMs = action switch
+            {
+                StartPrimaryAction when settings.PrimaryRecoveryTimeoutMs > 0 =>
+                    Math.Min(Math.Min(startMs, pgCtlMs), settings.PrimaryRecoveryTimeoutMs),
+                StartPrimaryAction or StartStandbyAction => Math.Min(startMs, pgCtlMs),
+                _ => (action as RestartAction)?.TimeoutMs ?? startMs,
+            },
             HistoryMs = hasTime && archive == ArchiveUse.Always ? RestoreCommandRules.SilentMs : ShortHistoryMs,
             RestoreMs = hasTime ? RestoreCommandRules.SilentMs : RestoreCommandRules.OutageMs,
             PrePromote = new(hookMs << Math.Min(failures, MostHookDoublings), startMs),

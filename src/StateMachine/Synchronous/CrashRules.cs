@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -7,7 +8,7 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Synchronous;
 
 /// <summary>
-/// With <c>synchronous_fast_failover</c>, a crashed primary is replaced when a promotion is faster than crash recovery.
+/// Decides when a crashed primary is replaced, because promoting a synchronous standby is faster than crash recovery.
 /// This only chooses between two safe ways: the lease is released after a verified stop, and the election is the usual one.
 /// </summary>
 internal static class CrashRules
@@ -15,21 +16,37 @@ internal static class CrashRules
     /// <summary>Less WAL is replayed in about the time of a failover, and a restart needs no pg_rewind.</summary>
     private const long SavedWalBytes = 16 << 20;
 
-    /// <summary>Whether the stopped primary of this node should release its lease instead of starting again.</summary>
+    /// <summary>With fast failover: whether the stopped primary should release its lease instead of starting again.</summary>
     public static bool FailsOver(NodeView view)
     {
         ClusterState state = view.State;
         // A release cannot be taken back, so the Raft group must be known to work. Without pg_rewind this member could not rejoin.
         if (!ClusterChecks.ArePossible(state) || view.NowMs - view.Observed.Raft.Timers.LeaseAtMs > 2 * Limits.PledgeRenewalMs || !view.Traits.UsePgRewind
             || view.Data is not PresentData { ShutDownCleanly: false, IsBackup: false, RedoLsn.IsValid: true, WalEnd: { } end } data) return false;
+        return CanCommitAfterPromotion(view) && Lsn.Lag(data.RedoLsn, end.Lsn) - ReplayBacklog(state) >= SavedWalBytes;
+    }
+
+    /// <summary>Whether crash recovery has exceeded <c>primary_recovery_timeout</c>, and a promotion would end the outage.</summary>
+    public static bool YieldsRecovery(NodeView view, ServerStarting starting)
+    {
+        DynamicConfiguration settings = view.State.Settings;
+        if (settings is not { PrimaryRecoveryTimeoutMs: > 0, SynchronousMode: not SynchronousMode.Off, Pause: false }
+            || starting.IsStopping || view.NowMs - starting.SinceMs < settings.PrimaryRecoveryTimeoutMs) return false;
+        // A restore, a major upgrade and a restart with its own timeout are no crashes.
+        if (view.Data is PresentData { IsBackup: true } || view.State.HoldsPrimary || view.Memory.Actions.StartTimeoutMs is not null)
+            return false;
+        return (!settings.SynchronousModeStrict || CanCommitAfterPromotion(view)) && ReplayBacklog(view.State) < SavedWalBytes;
+    }
+
+    /// <summary>The most WAL that a winner would have to replay, in bytes; null if no failover without a loss is possible.</summary>
+    private static long? ReplayBacklog(ClusterState state)
+    {
         Member[] standbys = [.. state.Sync.Standbys.Select(standby => state.Members.GetValueOrDefault(standby.Node)).OfType<Member>()
             .Where(member => Takeover.Judge(state, member, TakeoverPurpose.ManualFailover).IsEligible)];
-        if (standbys.Length <= state.Sync.Quorum || !CanCommitAfterPromotion(view)) return false;
+        if (standbys.Length <= state.Sync.Quorum) return null;
         // A restart keeps the logical slots that a promotion would lose.
-        if (standbys.Any(static member => MemberTags.Of(member.Report).HasUnreadyFeeds)) return false;
-        // Any of them may win, and must replay what it has received.
-        long backlog = standbys.Max(static member => Lsn.Lag(member.Report.ReplayLsn, member.Report.ReceiveLsn));
-        return Lsn.Lag(data.RedoLsn, end.Lsn) - backlog >= SavedWalBytes;
+        if (standbys.Any(static member => MemberTags.Of(member.Report).HasUnreadyFeeds)) return null;
+        return standbys.Max(static member => Lsn.Lag(member.Report.ReplayLsn, member.Report.ReceiveLsn));
     }
 
     /// <summary>In strict and quorum mode, the winner's commits wait for standbys. This member cannot be a standby before its crash recovery ends.</summary>

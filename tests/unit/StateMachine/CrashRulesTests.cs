@@ -85,4 +85,21 @@ public sealed class CrashRulesTests
         cluster.Silence("c");
         Assert.Equal(Restarts, Rule(cluster));
     }
+
+    [Theory]
+    [InlineData(15, 16, 0, true)]
+    [InlineData(15, 14, 0, false)]
+    [InlineData(15, 16, 60, false)]
+    [InlineData(0, 200, 0, false)]
+    public void Slow_crash_recovery_yields_to_a_standby_that_has_replayed_its_wal(int timeout, int seconds, ulong backlogMib, bool yields)
+    {
+        TestCluster cluster = Cluster($$"""{"synchronous_mode":true,"primary_recovery_timeout":{{timeout}}}""");
+        cluster.Accept(new TouchMember(B, cluster.State.Members[B].Report with { ReceiveLsn = new(1000 + (backlogMib * Mib)), ReplayLsn = new(1000) }));
+        var data = new PresentData(TestCluster.Data("a"), TestCluster.SystemIdentifier, new(1), false, false, new(1000));
+        NodeView view = TestCluster.Holding(cluster.View(A, new ServerStarting(cluster.View(A).NowMs - (seconds * 1000)), data));
+        Assert.Equal(yields ? "leader.start-timeout" : "leader.starting", NodeDecisions.Decide(view).Rule.Id);
+
+        cluster.Accept(cluster.Sync(0));
+        Assert.Equal("leader.starting", NodeDecisions.Decide(view.WithState(cluster.State)).Rule.Id);
+    }
 }
