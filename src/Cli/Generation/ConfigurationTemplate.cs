@@ -175,7 +175,7 @@ public static class ConfigurationTemplate
 
     internal static SettingScalar Text(string text) => new(text, SettingScalarKind.Text);
 
-    private static SettingScalar Number(long number) => new(number.ToString(CultureInfo.InvariantCulture), SettingScalarKind.Number);
+    internal static SettingScalar Number(long number) => new(number.ToString(CultureInfo.InvariantCulture), SettingScalarKind.Number);
 
     internal static SettingScalar Flag(bool on) => new(on ? "true" : "false", SettingScalarKind.Boolean);
 }

@@ -46,7 +46,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             throw new CliException($"{file} exists, but the Raft directory {node.Raft.DataDirectory} is empty. If this node has lost its disk, "
                 + "run 'patroni-raft join --replace TOKEN'. To create another cluster, move the file away first.");
         }
-        if (request.IsProduction && node.Document.Find("bootstrap.dcs.synchronous_fast_failover") is null)
+        if (request.IsProduction && (node.Document.Find("bootstrap.dcs.synchronous_cross_site")
+            ?? node.Document.Find("bootstrap.dcs.synchronous_fast_failover")) is null)
             throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/synchronous.md.");
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))
             throw new CliException($"{file} exists without the virtual IP {vip}, and is not changed. Add the address as in docs/connecting.md.");
@@ -110,6 +111,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
+        // A rebuilt cluster keeps the timings of its backup.
+        if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings());
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
@@ -166,9 +169,14 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
     {
         yield return node.Tls is null ? "TLS: unchanged. 'patroni-raft tls enable' turns on managed certificates."
             : $"TLS: {(request.IsProduction ? "required" : "on, and optional for clients")}. 'patroni-raft tls show' prints the CA.";
-        if (request.IsProduction) yield return "Replication: quorum commit with fast failover, preferring standbys in other sites.";
+        if (request.IsProduction) yield return "Replication: quorum commit, preferring standbys in other sites.";
         if (request.IsProduction && !adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
         if (request.Vip is { } vip) yield return $"Virtual IP: {vip} on {node.Vip.Interface}. PostgreSQL listens on all addresses.";
+        if (!request.IsProduction) yield break;
+        // An adopted server may keep its own certificate.
+        yield return request.Vip is { } address && !adopts
+            ? $"Clients: {TlsVerbs.ConnectionString($"{address.Address}", $"{node.Postgresql!.ConnectAddress.Port}")}"
+            : "Clients: when all nodes have joined, 'patroni-raft tls show' prints the connection string.";
     }
 
     private SettingMap NewCluster(NodePlan plan)

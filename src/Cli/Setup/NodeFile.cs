@@ -46,11 +46,17 @@ internal static class NodeFile
         return Map(("bootstrap", Map(("dcs", Timings().With("postgresql", postgres)), ("initdb", initdb))));
     }
 
+    /// <summary>
+    /// The timings of <c>--production</c>. The lease is the shortest that outlasts a snapshot which freezes the primary's
+    /// disk for 7 s. See docs/benchmarks.md.
+    /// </summary>
+    public static SettingMap ProductionTimings() => Map(("bootstrap", Map(("dcs", Map(
+        ("ttl", Number(9)), ("loop_wait", Number(1)), ("primary_recovery_timeout", Number(15)))))));
+
     /// <summary>The settings of <c>--production</c>. Turning <c>archive_mode</c> on later would need a restart.</summary>
     public static SettingMap Production(bool preparesArchive)
     {
-        SettingMap dynamic = Map(
-            ("synchronous_mode", Text("quorum")), ("synchronous_fast_failover", Flag(true)), ("synchronous_cross_site", Text("prefer_remote")));
+        SettingMap dynamic = Map(("synchronous_mode", Text("quorum")), ("synchronous_cross_site", Text("prefer_remote")));
         SettingMap archive = Map(("parameters", Map(("archive_mode", Text("on")), ("archive_command", Text("/bin/true")))));
         return Map(("bootstrap", Map(("dcs", preparesArchive ? dynamic.With("postgresql", archive) : dynamic))));
     }

@@ -37,6 +37,14 @@ internal static class TlsVerbs
         return new("tls", "Manage the certificates of PostgreSQL and the REST API") { show, enable, rotate };
     }
 
+    /// <summary>
+    /// A libpq connection string. A lost host sends no reset, so without the timeouts a client would wait for TCP's
+    /// retransmissions long after the failover. None of them cancels a commit.
+    /// </summary>
+    public static string ConnectionString(string hosts, string ports) =>
+        $"host={hosts} port={ports} target_session_attrs=read-write "
+        + "connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000 sslmode=verify-full sslrootcert=ca.crt";
+
     private static void Show(TlsReply cluster, Terminal terminal)
     {
         TlsState state = cluster.State ?? throw new CliException(NotEnabled);
@@ -48,7 +56,7 @@ internal static class TlsVerbs
         terminal.Output.Write(state.Roots());
         terminal.Error.WriteLine(cluster.HasOwnCertificate
             ? "PostgreSQL has its own certificates, so this CA is only for the REST API."
-            : $"Save the CA as ca.crt on each client, and connect with:\n  host={hosts} port={ports} target_session_attrs=read-write sslmode=verify-full sslrootcert=ca.crt");
+            : $"Save the CA as ca.crt on each client, and connect with:\n  {ConnectionString(hosts, ports)}");
         if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
     }
 
