@@ -277,7 +277,10 @@ public sealed record CtlSettings
     public ManagedTls? Managed { get; init; }
 
     /// <summary>The URL to request. Once all members have certificates, no request uses plain HTTP.</summary>
-    public Uri Secure(Uri url) => Managed?.Mode >= TlsMode.Verified ? new UriBuilder(url) { Scheme = Uri.UriSchemeHttps, Port = url.Port }.Uri : url;
+    public Uri Secure(Uri url) => Managed?.Mode >= TlsMode.Verified ? WithHttps(url) : url;
+
+    /// <summary>The same URL and port, with HTTPS.</summary>
+    public static Uri WithHttps(Uri url) => new UriBuilder(url) { Scheme = Uri.UriSchemeHttps, Port = url.Port }.Uri;
 
     /// <summary>Client certificate.</summary>
     public required string? CertFile { get; init; }

@@ -40,7 +40,8 @@ public sealed class PeerApi(ConfigurationStore configuration, NodeKey? nodeKey) 
     /// <inheritdoc/>
     public void Dispose() => client?.Http.Dispose();
 
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    /// <summary>Opens the TCP connection of a request to a node.</summary>
+    public static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try

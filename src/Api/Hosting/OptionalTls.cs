@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Patroni.Raft.Agent.Tls;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.StateMachine.Tls;
 
@@ -51,7 +52,8 @@ internal static class OptionalTls
         bool isAllowed = api.Options.ManagedTls?.State?.Mode != TlsMode.Required || (request.Headers.Authorization.Count == 0
             && (request.Method is "GET" or "HEAD" or "OPTIONS" || request.Path.Value is TlsClient.RequestPath or "/raft/enrollment"));
         return isAllowed ? next(context)
-            : Reply.Text(context, 403, "This cluster requires TLS for changes and passwords. Use https:// with the CA from 'patroni-raft tls show'.");
+            : Reply.Text(context, 403, "This cluster requires TLS for changes and passwords. Use https:// with the CA from 'patroni-raft tls show'.",
+                ReplyCodes.TlsRequired);
     };
 
     /// <summary>Looks at the first byte without consuming it. Null if the client sends nothing.</summary>

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
@@ -65,6 +66,7 @@ public sealed class ApiClient : IDisposable
     internal const string NoAddress = "No node address is known. ";
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
     // A node in good health answers within milliseconds; the next one need not wait for the timeout of this one.
@@ -77,7 +79,6 @@ public sealed class ApiClient : IDisposable
     private readonly AuthenticationHeaderValue? credentials;
     private readonly List<Uri> nodes;
     private readonly string origin;
-    private readonly CtlSettings ctl;
 
     /// <summary>Signs requests below <c>/raft/</c> with the cluster's secret; without it the credentials are sent.</summary>
     public Lazy<NodeKey?>? NodeKey { get; init; }
@@ -102,18 +103,16 @@ public sealed class ApiClient : IDisposable
     {
         this.nodes = [.. nodes];
         this.origin = origin;
-        this.ctl = ctl;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
-        http = new HttpClient(new NodeSigning(request => KeyFor(request.RequestUri!.AbsolutePath), new SocketsHttpHandler
+        var signing = new NodeSigning(request => KeyFor(request.RequestUri!.AbsolutePath), new SocketsHttpHandler
         {
-            ConnectTimeout = ConnectTimeout,
+            ConnectCallback = ConnectAsync,
+            ConnectTimeout = HandshakeTimeout,
             AllowAutoRedirect = false,
             UseProxy = false, // Nodes are neighbours; a proxy for the internet does not know them.
             SslOptions = ClientTls.Of(ctl, insecure || ctl.Insecure),
-        }))
-        {
-            Timeout = Timeout.InfiniteTimeSpan,
-        };
+        });
+        http = new HttpClient(new SchemeSelector(ctl, signing)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
     /// <summary>Reads from the first node that answers; that one is asked first from now on.</summary>
@@ -275,7 +274,7 @@ public sealed class ApiClient : IDisposable
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(ReadTimeout);
-        using var request = new HttpRequestMessage(HttpMethod.Get, ctl.Secure(new(node, path)));
+        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(node, path));
         request.Headers.Accept.ParseAdd("text/event-stream");
         request.Headers.Authorization = credentials;
         try
@@ -298,6 +297,21 @@ public sealed class ApiClient : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => http.Dispose();
+
+    // The kernel of a running host accepts a connection at once. The TLS handshake can take seconds if either side is busy.
+    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(ConnectTimeout);
+        try
+        {
+            return await PeerApi.ConnectAsync(context, limit.Token);
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            throw new TimeoutException();
+        }
+    }
 
     // A hung node still takes connections and even requests. It is asked something harmless first, so that its silence is no unknown outcome.
     private async Task<ApiAnswer> ChangeAtAsync(Uri node, HttpMethod method, string path, SettingValue? body, string? ifMatch, CancellationToken cancellation)
@@ -352,7 +366,7 @@ public sealed class ApiClient : IDisposable
         var isSigned = KeyFor(path) is not null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
-        using var request = new HttpRequestMessage(method, ctl.Secure(new(node, path)));
+        using var request = new HttpRequestMessage(method, new Uri(node, path));
         request.Content = body is null ? null : new StringContent(SettingJson.Write(body), Encoding.UTF8, "application/json");
         request.Headers.Authorization = isSigned ? null : credentials;
         if (method != HttpMethod.Get && method != HttpMethod.Head)
@@ -378,7 +392,7 @@ public sealed class ApiClient : IDisposable
             return new((int)answer.StatusCode, text, answer.Headers.ETag?.ToString())
             {
                 Notes = answer.Headers.TryGetValues("Raft-Note", out var notes) ? [.. notes] : [],
-                Code = answer.Headers.TryGetValues(ReplyCodes.Header, out var codes) ? codes.First() : LegacyReplyCodes.Of((int)answer.StatusCode, text),
+                Code = LegacyReplyCodes.Of(answer, text),
                 Url = request.RequestUri,
             };
         }

@@ -17,7 +17,7 @@ internal static class RequestFailure
         var kind = (error as HttpRequestException)?.HttpRequestError;
         var cause = error.GetBaseException();
         if (error is NodeWaitingException) return $"{address} is {error.Message}.";
-        if (error is TimeoutException)
+        if (error is TimeoutException || cause is TimeoutException)
             return $"{address} did not respond in time. Check the host, the agent and the firewall.";
         if (kind == HttpRequestError.NameResolutionError)
             return $"The host name {node.Host} cannot be resolved. Check the spelling and DNS.";
@@ -25,7 +25,8 @@ internal static class RequestFailure
             return $"{address} refused the connection. Check that the agent is running and listens on this port.";
         if (kind == HttpRequestError.ConnectionError)
             return $"Cannot connect to {address}: {ErrorText.Of(cause)}. Check the address and the network.";
-        if (node.Scheme == Uri.UriSchemeHttps) return OfTls(address, node.Host, cause);
+        if (node.Scheme == Uri.UriSchemeHttps || kind == HttpRequestError.SecureConnectionError)
+            return OfTls(address, node.Host, cause);
         return $"{address} sent no valid HTTP response. If the node has restapi.certfile, use https://. "
             + "Otherwise check the port and the agent log.";
     }

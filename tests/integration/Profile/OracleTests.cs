@@ -134,10 +134,8 @@ public sealed class OracleTests
     private static async Task RecloneAsync(ProductionProfile profile, TestNode node)
     {
         string life = node.Life;
-        // On a busy machine, the TLS handshake can exceed the command's connection timeout.
-        Printed printed = await Wait.ForAsync("reinit to reach a node", async () => await Product.RunAsync(profile.Cluster.Root,
-            ["reinit", ProductionProfile.Scope, node.Name, "--force", "--wait", "-c", node.ClusterFile], profile.Deadline) is var result
-            && result.Error.Contains("No node can be reached", StringComparison.Ordinal) ? null : result);
+        Printed printed = await Product.RunAsync(profile.Cluster.Root,
+            ["reinit", ProductionProfile.Scope, node.Name, "--force", "--wait", "-c", node.ClusterFile], profile.Deadline);
         Assert.True(printed.ExitCode == 0, printed.ToString());
         await profile.SettleAsync();
         Assert.NotEqual(life, node.Life);

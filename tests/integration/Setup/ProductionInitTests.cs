@@ -2,7 +2,7 @@ using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
 
-/// <summary><c>init --vip</c>, and <c>--production</c> for a server that already runs.</summary>
+/// <summary><c>init --vip</c>, and <c>--production</c> for a new cluster and for a server that already runs.</summary>
 public sealed class ProductionInitTests
 {
     [Fact]
@@ -31,6 +31,7 @@ public sealed class ProductionInitTests
 
         Assert.True(printed.ExitCode == 0, printed.Output + printed.Error);
         Assert.Contains($"host=192.0.2.100 port={first.Port} ", printed.Error);
+        Assert.Matches($"Clients: host=192.0.2.100 port={first.Port} .*connect_timeout=.*verify-full", printed.Output);
         Assert.Equal(("one", "two"), (first.Configuration.Vip.Interface, second.Configuration.Vip.Interface));
         Assert.All([first, second], static node => Assert.Equal("*", Assert.Single(node.Configuration.Postgresql!.ListenHosts)));
     });
@@ -51,5 +52,40 @@ public sealed class ProductionInitTests
         await TlsClients.SaveRootsAsync(cluster, node);
         Assert.Equal("1\n", (await TlsClients.PsqlAsync(node, TlsClients.Verified(node))).Output);
         await Wait.UntilAsync("the refusal", async () => (await TlsClients.PsqlAsync(node, "sslmode=disable")).Error.Contains("rejects", StringComparison.Ordinal));
+    });
+
+    [Fact]
+    public Task New_cluster_waits_for_the_lease_and_gets_no_password_in_clear_text() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode node = cluster["n1"];
+        await cluster.MustAsync(["init", "main", "--production", .. node.Options]);
+        await TlsClients.SaveRootsAsync(cluster, node);
+        using var relay = new RecordingRelay(node.ApiPort);
+        string file = Path.Combine(cluster.Root, "patronictl.yaml");
+        await File.WriteAllTextAsync(file, $"""
+            scope: main
+            restapi:
+              connect_address: {relay.Address}
+            ctl:
+              authentication:
+                username: admin
+                password: '{node.Configuration.RestApi.Authentication!.Password}'
+
+            """);
+
+        await cluster.RefusedAsync("ctl.cacert", "list", "-c", file);
+        await File.AppendAllTextAsync(file, $"  cacert: {TlsClients.RootsOf(node)}\n");
+        await cluster.MustAsync("list", "-c", file);
+        await cluster.MustAsync("events", "-c", file, "-d", $"http://{relay.Address}");
+        await cluster.MustAsync("edit-config", "-c", file, "--force", "--set", "maximum_lag_on_failover=2000000");
+        relay.Latency = TimeSpan.FromSeconds(2.1);
+        await cluster.MustAsync("show-config", "-c", file, "-d", $"https://{relay.Address}");
+
+        Assert.Contains("GET /liveness", relay.Sent);
+        Assert.DoesNotContain("Authorization: Basic", relay.Sent);
+        string configuration = (await node.GetAsync("/config")).Body;
+        Assert.DoesNotContain("synchronous_fast_failover", configuration);
+        Assert.Contains("primary_recovery_timeout", configuration);
+        await cluster.MustAsync(["init", "main", "--production", .. node.Options]);
     });
 }

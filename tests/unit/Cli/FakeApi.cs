@@ -65,7 +65,7 @@ internal sealed class FakeApi : IAsyncDisposable
         return (code, output.ToString(), error.ToString());
     }
 
-    /// <summary>Retries after a timeout: on a busy machine, a TLS handshake can exceed the client's 2 s limit.</summary>
+    /// <summary>Retries after a timeout: on a busy machine, a TLS handshake can exceed the client's 5 s limit.</summary>
     public static async Task<(int Code, string Output, string Error)> RunOverTlsAsync(string[] args)
     {
         for (var attempt = 1; ; attempt++)
