@@ -1,3 +1,4 @@
+using Npgsql;
 using Patroni.Raft.ChaosTests.Cluster;
 using Patroni.Raft.ChaosTests.Network;
 using Patroni.Raft.ChaosTests.Sites;
@@ -29,6 +30,37 @@ public sealed class PartitionTests
         await Wait.UntilAsync("the former primary to serve reads", async () => await old.TrySqlAsync("SELECT i FROM kept WHERE pg_is_in_recovery()") is 7);
         cluster.Network.Heal();
         await cluster.WholeAsync();
+    });
+
+    /// <summary>A cancelled commit is visible on the old primary, so a repeated statement would succeed there without a standby.</summary>
+    [Fact]
+    public Task Insert_that_is_repeated_with_the_documented_Npgsql_settings_is_not_lost() =>
+        ChaosCluster.RunAsync(new() { SynchronousMode = "quorum" }, async cluster =>
+    {
+        ChaosNode old = await cluster.PrimaryAsync();
+        await Wait.UntilAsync("two quorum standbys", async () => (await cluster.WhereAsync(static node => node.PassesAsync("/quorum"))).Length == 2);
+        await old.SqlAsync("CREATE TABLE payments (id int PRIMARY KEY)");
+        string documented = Product.ReadShipped("docs/connecting.md").Split('\n').Single(static line => line.StartsWith("Host=", StringComparison.Ordinal));
+        await using NpgsqlDataSource source = NpgsqlDataSource.Create(new NpgsqlConnectionStringBuilder(documented)
+        {
+            Host = string.Join(',', cluster.Nodes.Select(static node => node.Address)), Username = "postgres", Password = HarnessNode.SuperuserPassword,
+        });
+        Task PayAsync(int id) => Wait.UntilAsync($"payment {id}", async () =>
+        {
+            await using NpgsqlCommand insert = source.CreateCommand($"INSERT INTO payments VALUES ({id}) ON CONFLICT DO NOTHING");
+            return await Record.ExceptionAsync(insert.ExecuteNonQueryAsync) is null;
+        });
+        await PayAsync(1);
+
+        foreach (ChaosNode other in cluster.Nodes.Where(node => node != old))
+        {
+            cluster.Network.Cut(old.Number, other.Number);
+            cluster.Network.Cut(other.Number, old.Number);
+        }
+        await PayAsync(2);
+
+        await cluster.OtherPrimaryAsync(old);
+        Assert.Equal(2L, await (await cluster.PrimaryAsync()).SqlAsync("SELECT count(*) FROM payments"));
     });
 
     [Fact]
