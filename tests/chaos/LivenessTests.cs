@@ -45,8 +45,8 @@ public sealed class LivenessTests
         }
         int late = outages.Count(static outage => outage > Bound);
         string summary = $"{outages.Count} faults, longest outage {outages.Max().TotalSeconds:F1} s, beyond {Bound.TotalSeconds} s: {late}";
-        // A loaded machine stretches times, so the short form only reports them.
-        return (summary, late == 0 || !Settings.Has("CHAOS_STRICT"));
+        // A loaded machine stretches times, so the short form has a wider bound.
+        return (summary, outages.Max() <= (SpeedLimit.IsEnforced ? Bound : 4 * Bound));
     });
 
     [Fact]

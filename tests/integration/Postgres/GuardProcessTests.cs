@@ -202,9 +202,9 @@ public sealed class GuardProcessTests(ITestOutputHelper output)
             report = await Wait.ForAsync("the guard's report", () => Task.FromResult(guarded.Keeper.Fenced is { } told && told.Epoch == epoch ? told : null));
             output.WriteLine($"{report.Killed} processes signalled within {report.SignalledMs} ms, none left after {report.ElapsedMs} ms");
         }
-        while (SpeedLimit.IsEnforced && report.SignalledMs > LeaseTimings.KillBudgetMs && ++round < Rounds);
+        while (report.SignalledMs > LeaseTimings.KillBudgetMs && ++round < Rounds);
         Assert.NotEqual(0, report.Killed);
-        SpeedLimit.Check("The fence", report.SignalledMs, LeaseTimings.KillBudgetMs);
+        SpeedLimit.Check("The fence", report.SignalledMs, LeaseTimings.KillBudgetMs, SpeedLimit.BusyFenceMs);
     }
 
     /// <summary>The soft limit alone: an ordinary user may raise it again.</summary>

@@ -142,8 +142,8 @@ public sealed class InstanceControllerTests(ITestOutputHelper output)
                 $"fence of {report.Killed} processes: all signalled after {report.Signalled.TotalMilliseconds:F1} ms, none left after "
                     + $"{report.Elapsed.TotalMilliseconds:F1} ms");
         }
-        while (SpeedLimit.IsEnforced && report.Signalled >= TimeSpan.FromMilliseconds(250) && ++round < 5);
-        SpeedLimit.Check("The fence", report.Signalled.TotalMilliseconds, 250);
+        while (report.Signalled.TotalMilliseconds >= (SpeedLimit.IsEnforced ? 250 : SpeedLimit.BusyFenceMs) && ++round < 5);
+        SpeedLimit.Check("The fence", report.Signalled.TotalMilliseconds, 250, SpeedLimit.BusyFenceMs);
     }
 
     private static async Task<FenceReport> FenceBusyAsync(TestInstance instance, int backends)
