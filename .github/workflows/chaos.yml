@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        options: [--layout both, --mode quorum --fast, --sites, --best-copy, --lasting, --false-alarms, --profile planned, --profile lasting]
+        options: [--layout both, --mode quorum --fast, --sites, --best-copy, --lasting, --false-alarms, --profile planned, --profile lasting, --profile lasting --fast]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,3 +35,16 @@ jobs:
       - run: |
           classes=$(git grep -l SpeedLimit.Check tests/unit tests/integration | xargs basename -s .cs)
           for class in $classes; do sudo -E env "PATH=$PATH" ./test -p unit -p integration -f ".$class."; done
+  # .ci/run takes only a sample of the long sweeps in these suites.
+  whole-sweeps:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    env:
+      CHAOS_STRICT: ''
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The rolling upgrade reads an earlier commit.
+          fetch-depth: 0
+      - uses: ./.github/prepare
+      - run: sudo -E env "PATH=$PATH" ./test -p simulation -p integration

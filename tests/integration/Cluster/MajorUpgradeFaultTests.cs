@@ -25,7 +25,7 @@ public abstract class MajorUpgradeFaults(ITestOutputHelper output)
         await cluster.FormAndRunAsync(async () =>
         {
             foreach (string victim in victims)
-                foreach (string step in victim.EndsWith("pg_upgrade") ? ["pg_upgrade"] : Steps)
+                foreach (string step in victim.EndsWith("pg_upgrade") ? ["pg_upgrade"] : Sweep.Of(victim, 1, Steps))
                     await StrikeAsync(cluster, victim, step);
             Assert.Empty(cluster.Leftovers());
         });

@@ -15,5 +15,6 @@ internal sealed class MajorsAttribute : DataAttribute
 
     public int[] Majors { get; }
 
-    public override IEnumerable<object[]> GetData(MethodInfo testMethod) => Majors.Select(static major => new object[] { major });
+    public override IEnumerable<object[]> GetData(MethodInfo testMethod) =>
+        Sweep.Of(testMethod.Name, (Majors.Length + 1) / 2, Majors).Select(static major => new object[] { major });
 }
