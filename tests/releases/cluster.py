@@ -52,6 +52,7 @@ class Node:
     def __init__(self, program, name, ports):
         self.program, self.name, self.agent = program, name, None
         self.api_port, self.raft_port, self.port = next(ports), next(ports), next(ports)
+        self.requires_tls = False
         self.is_witness = name.startswith("witness")
         self.raft, self.data, self.state = (ROOT / name / part for part in ("raft", "pgdata", "pgdata.agent"))
 
@@ -99,10 +100,11 @@ class Node:
 
     def request(self, method, path, body=None, headers=None):
         """The status and the text of the response. Status 0 means that the node did not respond."""
-        headers = {"Authorization": "Basic " + base64.b64encode(b"admin:admin-secret").decode(), **(headers or {})}
+        if not self.requires_tls:
+            headers = {"Authorization": "Basic " + base64.b64encode(b"admin:admin-secret").decode(), **(headers or {})}
         try:
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.api_port, timeout=120)) as client:
-                client.request(method, path, None if body is None else json.dumps(body), headers)
+                client.request(method, path, None if body is None else json.dumps(body), headers or {})
                 response = client.getresponse()
                 return response.status, response.read().decode()
         except (OSError, http.client.HTTPException) as error:

@@ -1,4 +1,5 @@
 """Records a cluster that a released build made with init and join, in the middle of its operations. Called by ./add."""
+import contextlib
 import gzip
 import json
 import shutil
@@ -54,14 +55,14 @@ def record(nodes, new_major, target):
     save(first, target / "upgrade")
 
 
-def main(program, new_bin_dir, new_major, target):
+@contextlib.contextmanager
+def machines(program):
+    """Three empty nodes. Afterwards, ends their processes and removes their files."""
     ROOT.mkdir()
     (ROOT / "old").symlink_to(BIN_DIR)
-    (ROOT / "new").symlink_to(new_bin_dir)
     ports = free_ports()
-    nodes = [Node(program, f"node{number}", ports) for number in (1, 2, 3)]
     try:
-        record(nodes, new_major, Path(target))
+        yield [Node(program, f"node{number}", ports) for number in (1, 2, 3)]
     finally:
         def agents():
             return list(processes(lambda entry: f"\0{ROOT}/node".encode() in (entry / "cmdline").read_bytes()))
@@ -69,6 +70,12 @@ def main(program, new_bin_dir, new_major, target):
         send([pid for pid in agents() if b"main.yml" in Path(f"/proc/{pid}/cmdline").read_bytes()], signal.SIGTERM)
         wait("the nodes to stop", lambda: not agents())
         shutil.rmtree(ROOT)
+
+
+def main(program, new_bin_dir, new_major, target):
+    with machines(program) as nodes:
+        (ROOT / "new").symlink_to(new_bin_dir)
+        record(nodes, new_major, Path(target))
 
 
 if __name__ == "__main__":

@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
@@ -14,6 +15,7 @@ using Patroni.Raft.StateMachine.Codecs;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Values;
 using Patroni.Raft.UnitTests.Api;
 using Xunit;
@@ -28,6 +30,9 @@ public sealed class StoredDataTests
     public static TheoryData<string> Commits => Release.Commits;
 
     public static TheoryData<string> Stages => Release.Stages;
+
+    public static TheoryData<string> ProductionStages =>
+        [.. Release.Stages.Where<string>(static stage => stage.EndsWith("production", StringComparison.Ordinal))];
 
     [Theory]
     [MemberData(nameof(Commits))]
@@ -152,11 +157,29 @@ public sealed class StoredDataTests
         Assert.Empty(Differences(reported, await ServedAsync(state, "/state"), "state"));
         Assert.Empty(Differences(release.Response("operations")["operations"], (await ServedAsync(state, "/operations"))["operations"], "operations"));
         bool isUpgraded = stage.EndsWith("upgrade", StringComparison.Ordinal);
-        Assert.Equal((isUpgraded, !isUpgraded), (state.Upgrade is not null, state.Operation is not null));
+        Assert.Equal((isUpgraded, stage.EndsWith("operation", StringComparison.Ordinal)), (state.Upgrade is not null, state.Operation is not null));
 
         ConfigurationResult loaded = ConfigurationLoader.Load(new() { Path = release["main.yml"], Overrides = [$"raft.data_dir={release["raft"]}"] });
         Assert.Empty(loaded.Problems.Concat(loaded.Warnings));
         Assert.Equal(isUpgraded ? "new" : "old", Path.GetFileName(loaded.Configuration!.Postgresql!.BinDirectory));
+    }
+
+    [Theory]
+    [MemberData(nameof(ProductionStages))]
+    public async Task Production_node_keeps_its_backups_and_its_CA_rotation(string stage)
+    {
+        using var release = new Release(stage);
+        ClusterState state = (await release.ReplayAsync("raft")).States[(long)release.Response("state")["revision"]!];
+        Assert.NotEmpty(release.Response("backups")["runs"]!.AsArray());
+        Assert.Empty(Differences(release.Response("backups")["runs"], (await ServedAsync(state, "/backups"))["runs"], "runs"));
+
+        var files = new TlsDirectory(release["raft"]);
+        TlsState tls = files.Read()!;
+        Assert.Equal((TlsMode.Required, File.ReadAllText(files.RootsFile)), (tls.Mode, tls.Roots()));
+        TlsAuthority next = tls.ContinueRotation()!.Signer;
+        using X509Certificate2 signer = X509Certificate2.CreateFromPem(next.Certificate, next.Key);
+        Assert.True(signer.HasPrivateKey);
+        Assert.NotEqual(tls.Signer, next);
     }
 
     private static async Task<JsonNode> ServedAsync(ClusterState state, string path)
