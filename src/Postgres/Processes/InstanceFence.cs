@@ -57,8 +57,10 @@ internal sealed class InstanceFence : IDisposable
         {
             // All of it is silenced before the machine is searched for strays: how many other processes there are must not matter.
             found = true;
-            if (!KillChildren(head)) hidden = true;
-            else if (postmaster!.Watch.Signal(Libc.SigKill) == 0) Count(head);
+            // Among thousands of busy backends, the postmaster waits seconds for the processor time to stop. With the
+            // signal pending, it can only finish its current system call, so a second pass finds at most one more child.
+            if (!KillChildren(head) || !IsStopped(head) || !KillChildren(head)) hidden = true;
+            else if (postmaster!.Watch.Signal(Libc.SigKill) == 0 && killed.Add(head)) Killed++;
         }
         if (orphansOf != 0) found |= KillOrphans(orphansOf, head);
         found |= KillInside(head);
@@ -83,7 +85,6 @@ internal sealed class InstanceFence : IDisposable
     private bool KillChildren(int postmaster)
     {
         victims.Clear();
-        if (!IsStopped(postmaster)) return false;
         victims.WhenFull = killAll;
         int error = Table.Family(postmaster, victims);
         victims.WhenFull = null;

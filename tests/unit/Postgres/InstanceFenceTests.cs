@@ -85,6 +85,17 @@ public sealed class InstanceFenceTests : IDisposable
         Dead(away, postmaster.Pid);
     }
 
+    [Fact]
+    public void Children_are_killed_before_the_postmaster_is_seen_to_stop()
+    {
+        (Postmaster postmaster, int inside, int away) = Start();
+        table.StatError = table.NextError = EIO;
+        Assert.False(fence.Strike(postmaster, 0));
+        Assert.True(fence.Killed >= 2, $"{fence.Killed}");
+        Dead(inside, away);
+        Assert.True(Lives(postmaster.Pid));
+    }
+
     /// <summary>What was killed stays a child of the stopped postmaster, which cannot reap it.</summary>
     [Fact]
     public void A_postmaster_dies_also_with_more_children_than_a_set_holds()
