@@ -112,7 +112,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
         // A rebuilt cluster keeps the timings of its backup.
-        if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings());
+        if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings()).Merge(NodeFile.FastCrashRecovery(postgres?.Major));
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));

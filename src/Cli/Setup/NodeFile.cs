@@ -53,6 +53,14 @@ internal static class NodeFile
     public static SettingMap ProductionTimings() => Map(("bootstrap", Map(("dcs", Map(
         ("ttl", Number(9)), ("loop_wait", Number(1)), ("primary_recovery_timeout", Number(15)))))));
 
+    /// <summary>
+    /// Makes crash recovery flush each file system once, instead of every file. PostgreSQL can do that from version 14,
+    /// and Linux reports the write errors of syncfs() from version 5.8.
+    /// </summary>
+    public static SettingMap FastCrashRecovery(int? major) => major >= 14 && Environment.OSVersion.Version >= new Version(5, 8)
+        ? Map(("bootstrap", Map(("dcs", Map(("postgresql", Map(("parameters", Map(("recovery_init_sync_method", Text("syncfs")))))))))))
+        : SettingMap.Empty;
+
     /// <summary>The settings of <c>--production</c>. Turning <c>archive_mode</c> on later would need a restart.</summary>
     public static SettingMap Production(bool preparesArchive)
     {
