@@ -1,0 +1,42 @@
+"""An application with one libpq session, which it opens again after an error."""
+import ctypes
+import threading
+import time
+
+from hosts import wait
+
+LIBPQ = ctypes.CDLL("libpq.so.5")
+LIBPQ.PQconnectdb.restype = LIBPQ.PQexec.restype = ctypes.c_void_p
+COMMAND_OK = 1
+PAUSE_SECONDS = 0.05
+
+
+class Client:
+    def __init__(self, connection_string: str) -> None:
+        self.commits: list[float] = []
+        self.errors = 0
+        threading.Thread(target=self.write, args=[connection_string.encode()], daemon=True).start()
+
+    def write(self, connection_string: bytes) -> None:
+        while True:
+            connection = ctypes.c_void_p(LIBPQ.PQconnectdb(connection_string))
+            while self.insert(connection):
+                self.commits.append(time.monotonic())
+                time.sleep(PAUSE_SECONDS)
+            self.errors += 1
+            LIBPQ.PQfinish(connection)
+            time.sleep(PAUSE_SECONDS)
+
+    @staticmethod
+    def insert(connection: ctypes.c_void_p) -> bool:
+        result = ctypes.c_void_p(LIBPQ.PQexec(connection, b"INSERT INTO visits DEFAULT VALUES"))
+        status = LIBPQ.PQresultStatus(result)
+        LIBPQ.PQclear(result)
+        return status == COMMAND_OK
+
+    def longest_pause(self, since: float) -> float:
+        """Waits for 40 more commits, and returns the longest time without a commit."""
+        count = len(self.commits)
+        wait("commits", lambda: len(self.commits) >= count + 40)
+        times = [since, *(at for at in self.commits if at > since)]
+        return max(later - earlier for earlier, later in zip(times, times[1:]))
