@@ -148,6 +148,23 @@ tests:
     alert_rule_test:
       - {eval_time: 8m, alertname: PatroniRaftNoPrimary, exp_alerts: []}
 
+  - name: disk space is low
+    interval: 15s
+    input_series:
+      - {series: 'patroni_raft_problem{scope="a",name="n1",code="disk.low"}', values: '1x20'}
+      - {series: 'patroni_raft_problem{scope="a",name="n2",code="disk.low"}', values: '_x11 1x9'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PatroniRaftDiskLow
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n1, code: disk.low}
+            exp_annotations:
+              summary: n1 in a is running out of disk space
+              description: Run `patroni-raft list` to see the free space, and whether the archive or a replication slot retains WAL.
+      - eval_time: 3m
+        alertname: PatroniRaftMemberProblem
+        exp_alerts: []
+
   - name: a disk is full
     interval: 15s
     input_series:

@@ -71,12 +71,20 @@ groups:
 
       - alert: PatroniRaftMemberProblem
         # The codes that are left out have an alert of their own, or name a repair that is under way.
-        expr: patroni_raft_problem{code!~"archive.failing|certificate.trouble|disk.trouble|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
+        expr: patroni_raft_problem{code!~"archive.failing|certificate.trouble|disk.(low|trouble|wait)|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has the problem {{ $labels.code }}"
           description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
+
+      - alert: PatroniRaftDiskLow
+        expr: patroni_raft_problem{code="disk.low"} == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} in {{ $labels.scope }} is running out of disk space"
+          description: Run `patroni-raft list` to see the free space, and whether the archive or a replication slot retains WAL.
 
       - alert: PatroniRaftDiskTrouble
         expr: patroni_raft_disk_trouble == 1

@@ -57,8 +57,12 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         ChaosNode old = await cluster.PrimaryAsync();
         await using Workload workload = await Workload.StartAsync(cluster.DataNodes, 1);
         // Not to the last byte: a write probe that only waited for ENOSPC would find it after PostgreSQL did.
-        old.DataDisk.Fill(leaveMegabytes: 12);
-        await cluster.OtherPrimaryAsync(old);
+        // The space that the agent frees is taken again.
+        await Wait.UntilAsync("another primary", async () =>
+        {
+            old.DataDisk.Fill(leaveMegabytes: 12);
+            return await cluster.FindPrimaryAsync() is { } found && found != old;
+        });
         await ToldAsync(old, "the disk of the data directory is full");
         await Wait.UntilAsync("the history to tell of it",
             async () => (await (await cluster.PrimaryAsync()).GetAsync("/events")).Body.Contains("the disk of the data directory is full"));
@@ -75,7 +79,11 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         ChaosNode primary = await cluster.PrimaryAsync();
         ChaosNode replica = cluster.Nodes.First(node => node != primary);
         string epoch = await primary.EpochAsync();
-        replica.DataDisk.Fill();
+        await Wait.UntilAsync("the disk to stay full", () =>
+        {
+            replica.DataDisk.Fill();
+            return replica.HasProblemAsync("disk.trouble");
+        });
         await ToldAsync(replica, "the disk of the data directory is full");
         // More than a segment, so that the replica fails to store it.
         await primary.SqlAsync<int>(

@@ -504,7 +504,7 @@ internal sealed class SimNode : SimHost
             case AnswerStillStarting:
                 Requests = Requests.SettleStarting();
                 break;
-            case ConfirmName or RunCallback or RetryUpstream or TendWatchdog or LookAtRemoteSlots:
+            case ConfirmName or RunCallback or RetryUpstream or TendWatchdog or LookAtRemoteSlots or KeepSpace:
                 // The models have nothing that these effects would change.
                 break;
             default:

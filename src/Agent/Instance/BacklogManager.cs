@@ -16,7 +16,7 @@ namespace Patroni.Raft.Agent.Instance;
 /// <param name="ending">Cancelled when the agent exits. A running command continues.</param>
 public sealed partial class BacklogManager(LocalInstance instance, Func<bool> isReplacing, Action changed, CancellationToken ending)
 {
-    private const long IntervalMs = 500, LongestPauseMs = 10_000, LongestRetryMs = 60_000;
+    private const long IntervalMs = 500, LongestPauseMs = 10_000, LongestRetryMs = 60_000, UrgentRetryMs = 5_000;
     private const int AttemptsUntilRefused = 2;
     private static readonly TimeSpan FetchLimit = TimeSpan.FromMinutes(1);
     private readonly ILogger log = instance.Logger<BacklogManager>();
@@ -63,7 +63,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
                 HashSet<string> begun = [.. instance.ArchiveCalls.Find(), .. instance.ArchiveCalls.Successes().Select(static success => success.Name)];
                 BacklogOf(known).Take([.. waiting.Where(name => begun.Contains(name) || (hasCrashed && name == first))], Reload);
             }
-            BacklogOf(known).Protect(Reload);
+            BacklogOf(known).Protect(Reload, known.AvoidsRecycling);
         }
         _ = Task.Run(RoundAsync);
     }
@@ -122,6 +122,17 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         }
     }
 
+    /// <summary>Runs other work on <c>pg_wal</c>, unless the data directory may be replaced. A start, rewind or re-clone waits for it.</summary>
+    internal bool TryChangeWal(Action work)
+    {
+        lock (gate)
+        {
+            if (lastOrder is null || !MayTouch) return false;
+            work();
+            return true;
+        }
+    }
+
     private WalBacklog BacklogOf(ArchiveOrder of) => new(instance.Settings, of.SystemIdentifier, of.SegmentBytes);
 
     private void Reload() => instance.Controller.Reload();
@@ -163,6 +174,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
     private void Survey(ArchiveOrder now, bool collects)
     {
         WalBacklog backlog = BacklogOf(now);
+        backlog.Skip(now.Discard);
         if (collects) Collect(now);
         backlog.Add((now.Keep - backlog.Archived(null) - backlog.SetOf(backlog.Names())).Files().Select(file => file.Name(now.SegmentBytes)), Reload);
         // In this order, a call that ends meanwhile is seen either as running or by its result.
@@ -176,7 +188,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         }
         bool IsIn(WalSet files, string name) => SegmentRange.Parse(name, now.SegmentBytes) is { } file && files.Contains(file);
         foreach (string name in backlog.Names().Where(name => IsIn(now.Drop, name) && !running.Contains(name))) backlog.Delete(name);
-        backlog.Protect(Reload);
+        backlog.Protect(Reload, now.AvoidsRecycling);
         IReadOnlyList<string> names = backlog.Names();
         string[] due = [.. names.Where(name => !IsIn(now.Leave, name))];
         WalSet held = backlog.SetOf(names), archived = backlog.Archived(now.Writing), missing = now.Keep - held - archived;
@@ -218,11 +230,13 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         {
             long nowMs = BootClock.NowMs;
             int count = failures.GetValueOrDefault(name).Count;
+            // After an outage of the archive, the earlier failures say nothing about single files.
+            if (outcome.Failure is null && (count > 0 || now.IsUrgent)) failures.Clear();
             (current, failure, failuresInARow) = (null, outcome.Failure ?? "", outcome.Failure is null ? 0 : failuresInARow + 1);
-            pausedUntilMs = nowMs + Math.Min(LongestPauseMs, failuresInARow * IntervalMs);
+            pausedUntilMs = nowMs + Math.Min(now.IsUrgent ? UrgentRetryMs : LongestPauseMs, failuresInARow * IntervalMs);
             failures.Remove(name);
             if (outcome.Failure is null) progressMs = nowMs;
-            else failures[name] = (count + 1, nowMs + Math.Min(LongestRetryMs, 2_000L << Math.Min(count, 5)));
+            else failures[name] = (count + 1, nowMs + Math.Min(now.IsUrgent ? UrgentRetryMs : LongestRetryMs, 2_000L << Math.Min(count, 5)));
             if (outcome.Failure is { } reason && count == 0) LogFailed(log, reason);
         }
         await RoundAsync();
@@ -268,6 +282,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
 
         async Task<bool> IsArchivedAsync()
         {
+            if (!call.HasRoomFor(now.SegmentBytes)) return false;
             if (await call.FetchAsync(FetchLimit, ending) != true || !call.Matches(backlog, now.SegmentBytes)) return false;
             lock (gate) backlog.Complete(name);
             return true;

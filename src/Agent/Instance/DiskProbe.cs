@@ -58,6 +58,7 @@ public sealed class DiskProbe : IDisposable
             {
                 (long free, string error) = Probe(where, out long? first);
                 if (first is { } wal && SegmentBytes is not null) latest = latest with { WalFreeBytes = wal, SegmentBytes = SegmentBytes() };
+                if (where is [var walDirectory, var dataDirectory]) latest = latest with { Volumes = Measure(walDirectory, dataDirectory) };
                 if (Tablespaces?.Invoke() is { } links) ProbeTablespaces(links);
                 latest = latest with { EndedMs = BootClock.NowMs, FreeBytes = free, Error = error };
             }
@@ -70,6 +71,19 @@ public sealed class DiskProbe : IDisposable
             else if (counted > 0) counted--;
             else continue;
             ended();
+        }
+    }
+
+    private static (VolumeSpace, VolumeSpace)? Measure(string wal, string data)
+    {
+        static VolumeSpace Of(DriveInfo drive) => new(drive.AvailableFreeSpace, drive.TotalSize);
+        try
+        {
+            return (Of(new(wal)), Of(new(data)));
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
         }
     }
 

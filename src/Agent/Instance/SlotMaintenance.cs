@@ -1,8 +1,11 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Slots;
 
@@ -51,12 +54,27 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(QueryTimeout.Login + Limit);
-        SlotChanges changes = await CarryOutAsync([new(name, SlotOwner.Unknown, SlotStep.Drop, SlotRule.Operator)], limit.Token);
+        SlotDuty drop = new(name, SlotOwner.Unknown, SlotStep.Drop, SlotRule.Operator);
+        SlotChanges changes = instance.Controller.VerifyStopped() is { } proof ? DropFiles(drop, proof) : await CarryOutAsync([drop], limit.Token);
         if (changes.Done.IsEmpty) return changes.Problems.FirstOrDefault() ?? $"slot {name} is in use or no longer "
             + "exists; check with 'patroni-raft slots'";
         LogDropped(name, "requested by an operator");
         Done?.Invoke(changes.Done[0]);
         return null;
+    }
+
+    /// <summary>PostgreSQL cannot run on the disk that the slot has filled.</summary>
+    private SlotChanges DropFiles(SlotDuty drop, VerifiedStopped proof)
+    {
+        try
+        {
+            SlotDirectories.Remove(instance.Settings, proof, drop.Name);
+            return new([drop], []);
+        }
+        catch (Exception error) when (PassingFailure.Is(error))
+        {
+            return new([], [$"slot {drop.Name} could not be dropped: {ErrorText.Of(error)}; repeat the command"]);
+        }
     }
 
     private async Task<SlotChanges> CarryOutAsync(ImmutableArray<SlotDuty> duties, CancellationToken cancellation)

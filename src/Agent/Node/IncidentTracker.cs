@@ -10,7 +10,7 @@ internal sealed class IncidentTracker
     private const long LastingMs = 10_000;
 
     private static readonly string[] Codes =
-        [ProblemCodes.Archiving, ProblemCodes.NotStreaming, ProblemCodes.ReplicationRefused, ProblemCodes.ReplicationSlot];
+        [ProblemCodes.Archiving, ProblemCodes.DiskLow, ProblemCodes.NotStreaming, ProblemCodes.ReplicationRefused, ProblemCodes.ReplicationSlot];
 
     private readonly long?[] dueMs = new long?[Codes.Length];
     private Vacancy? logged;

@@ -239,6 +239,9 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
             case KeepBacklog backlog:
                 parts.Backlog.Keep(backlog.Order, view.NowMs);
                 break;
+            case KeepSpace space:
+                parts.Space.Keep(space.Order, view.NowMs);
+                break;
             case ProbeArchive probe:
                 parts.Restores.Probe(probe, view.Observed.Postgres.SegmentBytes);
                 break;

@@ -96,6 +96,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 FollowMark = seen.FollowMark,
                 AreMarksKnown = seen.AreMarksKnown,
                 DiskProbe = parts.DataProbe.Latest,
+                StoredWal = parts.Space.Latest,
             },
             Failsafe = new()
             {

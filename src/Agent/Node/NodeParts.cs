@@ -47,6 +47,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Looks.Observer.IsConverting = () => Actions.Running?.Kind == ActionKind.Upgrade;
         Looks.Observer.IsActionRunning = () => Actions.Running is not null;
         Backlog = new(Instance, () => Actions.Running is { ReplacesData: true } || IsStoppedInPause(), wake, Ending);
+        Space = new(Instance, Backlog, () => Actions.Running is null, wake, Ending);
         Restores = new(Instance, Looks.Trigger, Ending);
         Stops = new(Instance, wake, Ending);
         Executor = new(Instance, voter.Self, epoch => held() is { } lease && lease.Epoch == epoch && lease.Permits(BootClock.NowMs), Actions.Tell,
@@ -92,6 +93,7 @@ internal sealed class NodeParts : IAsyncDisposable
     public ActionSlot Actions { get; }
     public ActionExecutor Executor { get; }
     public BacklogManager Backlog { get; }
+    public SpaceManager Space { get; }
     public RestoreManager Restores { get; }
     public StopPreparer Stops { get; }
     public Fencing Fencing { get; }

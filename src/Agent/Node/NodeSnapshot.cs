@@ -31,6 +31,10 @@ public sealed record NodeSnapshot
     public bool ArchivingFails { get; init; }
     /// <summary>WAL files that this agent has yet to archive in the background.</summary>
     public int ArchiveBacklog { get; init; }
+    /// <summary>The disks of the data directory and the WAL.</summary>
+    public DiskHealth DataDisk { get; init; } = DiskView.Healthy.Data;
+    /// <summary>The end of the WAL according to the files; 0/0 if it is not known.</summary>
+    public Lsn StoredWalEnd { get; init; }
     /// <summary>The replication slots of this node, and what it does about each.</summary>
     public ImmutableArray<SlotDuty> Slots { get; init; } = [];
     /// <summary>Which certificates of this node end soon, or cannot be used although they are new; empty when all is well.</summary>

@@ -39,6 +39,8 @@ internal sealed class RaftMetrics
     private readonly Gauge upgradeUnfinished;
     private readonly Gauge problem;
     private readonly Gauge diskTrouble;
+    private readonly Gauge diskFree;
+    private readonly Gauge diskSize;
     private readonly Gauge primaryStalled;
     private readonly Gauge archivingFails, archiveBacklog, archiveGap, noCandidate;
     private readonly Gauge certificateTrouble, certificateExpiry;
@@ -88,6 +90,8 @@ internal sealed class RaftMetrics
         problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
         diskTrouble = make.CreateGauge(
             "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, 0 otherwise.");
+        diskFree = make.CreateGauge("patroni_raft_disk_free_bytes", "Free space on a volume. The label is data or wal.", labelNames: ["volume"]);
+        diskSize = make.CreateGauge("patroni_raft_disk_size_bytes", "Size of a volume. The label is data or wal.", labelNames: ["volume"]);
         primaryStalled = make.CreateGauge("patroni_raft_primary_stalled",
             "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
@@ -164,6 +168,16 @@ internal sealed class RaftMetrics
         foreach (SiteVerdict verdict in SiteSurvival.Assess(state)) siteSurvivable.WithLabels(verdict.Site).Set(verdict.Obstacle is null ? 1 : 0);
     }
 
+    private void SetVolumes(NodeSnapshot snapshot)
+    {
+        if (snapshot.DataDisk.Volumes is not var (wal, data)) return;
+        foreach (var (label, space) in new[] { ("data", data), ("wal", wal) })
+        {
+            diskFree.WithLabels(label).Set(space.FreeBytes);
+            diskSize.WithLabels(label).Set(space.TotalBytes);
+        }
+    }
+
     private void SetProblems(ProblemList problems)
     {
         foreach (string[] labels in problem.GetAllLabelValues().ToArray()) problem.RemoveLabelled(labels);
@@ -189,6 +203,7 @@ internal sealed class RaftMetrics
             maintenance.Set(self?.Maintenance is null ? 0 : 1);
             fenced.Set(self?.Fence is null ? 0 : 1);
             diskTrouble.Set(snapshot.Report.DiskTrouble.Length > 0 ? 1 : 0);
+            SetVolumes(snapshot);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             archiveBacklog.Set(snapshot.ArchiveBacklog);

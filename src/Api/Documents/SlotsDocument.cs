@@ -18,7 +18,7 @@ internal static class SlotsDocument
 
     /// <summary>Bytes of WAL from where a slot keeps it to the end of the node's WAL; 0 for one that keeps none.</summary>
     public static long RetainedBytes(NodeSnapshot snapshot, ReplicationSlot slot) =>
-        snapshot.Postgres is { } postgres && slot.KeptFrom is { } from ? Lsn.Lag(from, postgres.ReachedLsn) : 0;
+        slot.KeptFrom is { } from ? Lsn.Lag(from, snapshot.Postgres?.ReachedLsn ?? snapshot.StoredWalEnd) : 0;
 
     private static SlotInfo Slot(NodeSnapshot snapshot, SlotDuty duty, ReplicationSlot slot) => new(
         Name: slot.Name,

@@ -2,13 +2,14 @@ using Microsoft.AspNetCore.Http;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
+using Patroni.Raft.StateMachine.Archiving;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Api.Endpoints;
 
-/// <summary><c>GET /archive</c> and <c>DELETE /archive/gaps</c>.</summary>
+/// <summary>The routes below <c>/archive</c>.</summary>
 internal static class ArchiveEndpoints
 {
     private const int Attempts = 5;
@@ -21,13 +22,34 @@ internal static class ArchiveEndpoints
     {
         ClusterState state = await api.ReadAsync(context.RequestAborted);
         WalSet gaps = ArchiveState.Of(state)?.Gaps() ?? default;
-        (int status, string text) = (404, "No gap in the WAL archive is recorded.");
-        // The primary changes the record whenever it has archived a segment.
-        for (int attempt = 0; attempt < Attempts && status != 200 && !gaps.IsEmpty && ArchiveState.Of(state) is { } archive; attempt++)
+        await ChangeAsync(context, api, state, gaps, archive => archive.Settle(gaps), "Dismissed", "No gap in the WAL archive is recorded.");
+    }
+
+    public static async Task Discard(HttpContext context, ApiContext api)
+    {
+        ClusterState state = await api.ReadAsync(context.RequestAborted);
+        WalSet files = BacklogRules.Discardable(state);
+        // An older agent could not decode the command.
+        if (!files.IsEmpty && state.FeatureLevel < FeatureLevels.FullDiskLevel)
         {
-            (Outcome outcome, state) = await api.ProposeAsync(context, new SetArchiveState(archive.Version, archive.Settle(gaps)));
+            await Reply.Text(context, 409, "Discarding WAL needs a version after 0.4.0 on all members. Upgrade every agent first, or enlarge the volume.");
+            return;
+        }
+        await ChangeAsync(context, api, state, files, archive => archive.Discard(files), "Discarded", ArchiveState.Of(state) is null
+            ? "The archive is not tracked. To discard WAL, set archive_command to /bin/true."
+            : "No complete WAL segment waits for the archive.");
+    }
+
+    private static async Task ChangeAsync(
+        HttpContext context, ApiContext api, ClusterState state, WalSet files, Func<ArchiveState, ArchiveState> change, string verb, string ifEmpty)
+    {
+        (int status, string text) = (404, ifEmpty);
+        // The primary changes the record whenever it has archived a segment.
+        for (int attempt = 0; attempt < Attempts && status != 200 && !files.IsEmpty && ArchiveState.Of(state) is { } archive; attempt++)
+        {
+            (Outcome outcome, state) = await api.ProposeAsync(context, new SetArchiveState(archive.Version, change(archive)));
             (status, text) = outcome.IsAccepted
-                ? (200, $"Dismissed {string.Join(", ", gaps.Ranges.Select(files => files.Describe(archive.SegmentBytes)))}.")
+                ? (200, $"{verb} {string.Join(", ", files.Ranges.Select(range => range.Describe(archive.SegmentBytes)))}.")
                 : (409, outcome.Reason);
         }
         RequestRecord.Keep(context);

@@ -1,4 +1,5 @@
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -49,9 +50,14 @@ internal static class HealthRules
     {
         if (view.Role != PostgresRole.Replica || !view.IsRunning || view.Known.NoLoadBalance || view.IsSetAside || view.Snapshot.IsRemoved) return false;
         if (view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs)) return false;
+        if (view.Snapshot.DataDisk.State == DiskState.Full && !HasRoomToStream(view)) return false;
         if (query.ReplicationState is { } wanted && !string.Equals(wanted, view.ReplicationState, StringComparison.Ordinal)) return false;
         return query.LagBytes is not { } limit || view.Answers && !view.Snapshot.IsLagUnknown && Lag(view, view.Replayed) <= limit;
     }
+
+    /// <summary>A WAL receiver without room reconnects every few seconds, and shows as streaming until its first write fails.</summary>
+    private static bool HasRoomToStream(StatusView view) =>
+        view.ReplicationState == "streaming" && Lag(view, view.Received) <= view.State.Settings.MaximumLagOnFailover;
 
     private static long Lag(StatusView view, Lsn position) => Lsn.Lag(position, view.LeaderLsn);
 

@@ -95,6 +95,10 @@ internal static class RouteTable
         Route("DELETE", "/archive/gaps", Operator, ArchiveEndpoints.DismissGaps)
             .About("Stop reporting the gaps in the WAL archive.", "The members delete their copies of these files.")
             .Returns(200, "Dismissed.").Returns(404, "No gap is recorded.").Returns(409, "The record changed meanwhile.").Returns(NoQuorum),
+        Route("DELETE", "/archive/unarchived", Operator, ArchiveEndpoints.Discard)
+            .About("Discard the complete WAL segments that are not archived.", "This frees disk space on all members, and leaves a gap in the archive.")
+            .Returns(200, "Discarded.").Returns(404, "No such segment is recorded.")
+            .Returns(409, "An agent is too old, or the record changed meanwhile.").Returns(NoQuorum),
         Route("DELETE", "/slots/{slot}", Operator, SlotEndpoints.Drop)
             .About("Drop an inactive replication slot on this node.")
             .Takes(new RouteParameter("path", "slot", "Name of the slot."))

@@ -41,6 +41,7 @@ internal static class HelpExamples
         "slots --drop old_subscriber",
         "archive",
         "archive --dismiss-gaps",
+        "archive --discard",
         "check cluster_has_leader",
         "check hot_standby_delay --warning 16MB --critical 1GB",
         "upgrade --to 18 --check",

@@ -11,6 +11,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Telemetry;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Http;
@@ -53,6 +54,8 @@ public static class NodeHost
         DescriptorLimit.Raise();
         ThreadPool.SetMinThreads(PromptThreads, PromptThreads);
         using var trim = new Timer(static _ => ProcessMemory.Trim(), null, Settled, TrimEvery);
+        // The log and the Raft log may be on the full disk of the WAL. A disk that hangs must not hold up the start.
+        if (node.Postgresql is { } postgres) await Task.WhenAny(Task.Run(new SpaceReserve(postgres.DataDirectory).Use), Task.Delay(StuckLook));
         using var logging = new NodeLogging(node.Log, node.Name);
         using ILoggerFactory loggers = logging.Loggers;
         using var manager = new ServiceManager();

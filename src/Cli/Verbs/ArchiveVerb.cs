@@ -12,10 +12,12 @@ internal static class ArchiveVerb
     {
         var name = ClusterVerb.ClusterName();
         var dismiss = new Option<bool>("--dismiss-gaps") { Description = "Stop reporting the gaps, and delete the members' copies of these files" };
+        var discard = new Option<bool>("--discard") { Description = "Delete the unarchived WAL to free disk space, which leaves a gap" };
         Option<bool> force = ClusterVerb.Force();
-        var command = new Command("archive", "Show the WAL files that are not in the archive yet") { name, dismiss, force };
+        var command = new Command("archive", "Show the WAL files that are not in the archive yet") { name, dismiss, discard, force };
         command.SetAction(async (parsed, stop) =>
         {
+            if (parsed.GetValue(discard) && parsed.GetValue(dismiss)) throw new CliException("Use either --discard or --dismiss-gaps.");
             (ClusterClient cluster, ClusterView view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using ClusterClient opened = cluster;
             ArchiveResponse archive = (await cluster.Api.GetAsync("/archive", stop)).Require<ArchiveResponse>();
@@ -23,6 +25,7 @@ internal static class ArchiveVerb
             foreach (UnarchivedInfo wal in archive.Unarchived) terminal.Output.WriteLine(Describe(wal));
             if (view.Leader is { } leader && ClusterView.Problems(leader).FirstOrDefault(static found => found.Code == ProblemCodes.Archiving) is { } failing)
                 terminal.Error.WriteLine($"Warning: {leader.Name}: {failing.Message}");
+            if (parsed.GetValue(discard)) return await DiscardAsync(cluster, parsed.GetValue(force), terminal, stop);
             if (!hasGaps || !parsed.GetValue(dismiss))
             {
                 terminal.Output.WriteLine(!archive.Tracked ? "The archive is not tracked. That needs a primary with archive_mode = on, and version 0.4.0 on all members."
@@ -40,6 +43,16 @@ internal static class ArchiveVerb
             return 0;
         });
         root.Subcommands.Add(command);
+    }
+
+    private static async Task<int> DiscardAsync(ClusterClient cluster, bool isForced, Terminal terminal, CancellationToken cancellation)
+    {
+        if (!isForced && !terminal.Confirm("No existing backup can be recovered past the discarded WAL. Discard the unarchived WAL on all members?"))
+            throw new CliException("Aborting");
+        ApiAnswer answer = await cluster.Api.ChangeAsync(null, HttpMethod.Delete, "/archive/unarchived", null, cancellation);
+        terminal.Output.WriteLine(answer.IsSuccess ? answer.Body : throw answer.Unexpected());
+        terminal.Output.WriteLine("New WAL is retained again. Repair the archive, and then take a new base backup.");
+        return 0;
     }
 
     private static string Describe(UnarchivedInfo wal) =>

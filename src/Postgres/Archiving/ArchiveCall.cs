@@ -37,12 +37,15 @@ public sealed class ArchiveCall : IDisposable
     public static IEnumerable<(string Result, string Name)> Successes(WalBacklog backlog) => !Directory.Exists(backlog.Home) ? []
         : Directory.GetFiles(backlog.Home, "*.done").Select(static path => (path, Path.GetFileNameWithoutExtension(path)));
 
+    /// <summary>Whether a copy of this size leaves room for PostgreSQL and the Raft log, which stop at their first failed write.</summary>
+    public bool HasRoomFor(long bytes) => new DriveInfo(directory).AvailableFreeSpace >= 3 * bytes;
+
     /// <summary>Makes the copy that the command reads. Returns false if PostgreSQL has recycled the file.</summary>
     public bool Stage(WalBacklog backlog, string source)
     {
         try
         {
-            File.Copy(source, Staged);
+            if (HasRoomFor(DurableFile.LengthOf(source)) || Libc.Link(source, Staged) != 0) File.Copy(source, Staged);
         }
         catch (IOException)
         {

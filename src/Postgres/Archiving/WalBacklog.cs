@@ -56,6 +56,12 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
         status.MarkDone(waiting);
     }
 
+    /// <summary>Takes waiting files away from PostgreSQL's archiver without keeping them.</summary>
+    public void Skip(WalSet files)
+    {
+        if (!files.IsEmpty) status.MarkDone([.. status.Waiting().Where(name => SegmentRange.Parse(name, segmentBytes) is { } file && files.Contains(file))]);
+    }
+
     /// <summary>Adds files of <c>pg_wal</c>, as far as they are there.</summary>
     public void Add(IEnumerable<string> names, Action reload)
     {
@@ -86,7 +92,20 @@ public sealed class WalBacklog(PostgresSettings settings, ulong system, int segm
     }
 
     /// <summary>Turns WAL recycling off while there are links, and on again afterwards.</summary>
-    public void Protect(Action reload) => new ArchiveOverrides(settings).Set(ArchiveOverrides.NoRecycling, NamesIn(links).Any(), reload);
+    /// <param name="reload">Reloads PostgreSQL.</param>
+    /// <param name="savesSpace">Whether recycling should be off without links too.</param>
+    public void Protect(Action reload, bool savesSpace = false)
+    {
+        bool hasLinks = NamesIn(links).Any();
+        try
+        {
+            new ArchiveOverrides(settings).Set(ArchiveOverrides.NoRecycling, hasLinks || savesSpace, reload);
+        }
+        catch (IOException) when (savesSpace && !hasLinks)
+        {
+            // The disk is full already, and the work that frees it must continue.
+        }
+    }
 
     /// <summary>Copies the linked files out of the data directory. Returns false if they do not fit.</summary>
     /// <param name="inUse">The files that a command may be reading. pg_rewind truncates files in place, so it gets a copy.</param>

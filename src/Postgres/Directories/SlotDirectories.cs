@@ -16,6 +16,13 @@ public static class SlotDirectories
     private const string Parent = "pg_replslot", StateFile = "state", Unfinished = ".tmp";
     private const UnixFileMode Executable = UnixFileMode.UserExecute | UnixFileMode.GroupExecute | UnixFileMode.OtherExecute;
 
+    /// <summary>The slots as they were last saved. PostgreSQL may be running.</summary>
+    /// <exception cref="IOException">A slot cannot be read.</exception>
+    public static IEnumerable<ReplicationSlot> Read(string dataDir) => Directory.GetDirectories(Path.Combine(dataDir, Parent))
+        .Where(static slot => !slot.EndsWith(Unfinished, StringComparison.Ordinal)).Order(StringComparer.Ordinal)
+        .Select(static slot => SlotState.Read(Path.GetFileName(slot), File.ReadAllBytes(Path.Combine(slot, StateFile)))
+            ?? throw new IOException($"the state of the replication slot {slot} is damaged or has an unknown format"));
+
     /// <summary>Writes slots, in the place of those that have their names.</summary>
     /// <param name="settings">Whose.</param>
     /// <param name="proof">That nothing of the instance runs.</param>

@@ -145,8 +145,8 @@ public static partial class ClusterStateMachine
 
     private static Outcome SetArchive(ApplyContext context, SetArchiveState c)
     {
-        if (context.State.FeatureLevel < FeatureLevels.ArchiveLevel)
-            return context.Reject(OutcomeCode.FeatureLevel, Why.ArchiveLater.Of(context.State.FeatureLevel, FeatureLevels.ArchiveLevel));
+        int level = c.Archive?.Discarded() is { IsEmpty: false } ? FeatureLevels.FullDiskLevel : FeatureLevels.ArchiveLevel;
+        if (context.State.FeatureLevel < level) return context.Reject(OutcomeCode.FeatureLevel, Why.ArchiveLater.Of(context.State.FeatureLevel, level));
         long version = context.State.Archive?.Version ?? 0;
         if (version != c.ExpectedVersion) return context.Reject(OutcomeCode.StaleVersion, Why.OtherArchiveVersion.Of(version, c.ExpectedVersion));
         context.State = context.State with { Archive = c.Archive is null ? null : c.Archive with { Version = context.Index } };

@@ -36,29 +36,37 @@ public static class BacklogRules
         // The lineage of a standby cluster also names timelines that were made elsewhere. These have no files to archive.
         TimelineId own = state.Lineage.LastOrDefault(promotion => promotion.Node == view.Self)?.Timeline ?? default;
         PrimaryServer? primary = RecordedPrimary(view);
+        bool isFull = view.Memory.Disks.Data.State == DiskState.Full;
         var order = new ArchiveOrder(state.SystemIdentifier, segmentBytes, own)
         {
             Writing = primary is not null && view.Observed.Postgres.ArchivesAlone
                 ? SegmentRange.Of(primary.Timeline, SegmentRange.SegmentOf(primary.WriteLsn, segmentBytes))
                 : null,
+            IsUrgent = isFull,
+            AvoidsRecycling = view.Memory.Disks.Data.Volumes is { Wal.IsLow: true },
             // During an election the member may become the primary again, and the winner needs the processors.
-            Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || view.Observed.Agent.ShutdownRequested)
+            // With a full disk, it cannot stand before it has archived.
+            Collects = state.Leader != view.Self && !view.MayBeWritable && (state.Leadership is Led || isFull || view.Observed.Agent.ShutdownRequested)
                 && (view.Server is ServerStopped ? !state.Settings.Pause : data.IsStandby),
             Defers = view is { Server: ServerStopped, Observed.Agent.ShutdownRequested: false } && data is { IsStandby: false, ShutDownCleanly: false }
-                && !(view.NowMs - view.Observed.Archive.DueSinceMs >= RewindFirstMs),
+                && !isFull && !(view.NowMs - view.Observed.Archive.DueSinceMs >= RewindFirstMs),
         };
         if (ArchiveState.Of(state) is not { } archive) return order;
-        WalSet inherited = primary?.Timeline == archive.Timeline ? archive.Where(wal => wal.Files.Timeline < archive.Timeline) : default;
+        WalSet discarded = archive.Discarded();
+        WalSet inherited = primary?.Timeline == archive.Timeline ? archive.Where(wal => wal.Files.Timeline < archive.Timeline) - discarded : default;
         WalSet left = archive.Where(wal => wal.Owner is { } owner && owner != view.Self);
+        // Without a primary no file changes its owner, so the member that wrote a file takes it.
+        WalSet unowned = archive.Where(wal => wal.Owner is null && !(isFull && state.Vacancy is not null && wal.Files.Timeline == own));
         return order with
         {
             IsTracked = true,
             Keep = view.Server is StandbyServer standby && view.Report.ReplicationState == "streaming"
-                ? Replayed(archive.Gaps(), SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
+                ? Replayed(archive.Gaps() - discarded, SegmentRange.SegmentOf(standby.ReplayLsn, segmentBytes))
                 : inherited,
-            Leave = left + (archive.Where(static wal => wal.Owner is null) - view.Observed.Archive.Refused),
+            Leave = left + (unowned - view.Observed.Archive.Refused),
             Verify = inherited + archive.Gaps() - left,
-            Drop = new(archive.Settled),
+            Drop = new WalSet(archive.Settled) + discarded,
+            Discard = discarded,
         };
     }
 
@@ -70,6 +78,16 @@ public static class BacklogRules
         bool isSame = known is null || next is null ? ReferenceEquals(known, next)
             : known.SystemIdentifier == next.SystemIdentifier && known.Unarchived.SequenceEqual(next.Unarchived);
         return isSame ? null : new(known?.Version ?? 0, next);
+    }
+
+    /// <summary>The complete segments that are not known to be archived. History files are small, and every later recovery needs them.</summary>
+    public static WalSet Discardable(ClusterState state)
+    {
+        if (ArchiveState.Of(state) is not { } archive) return default;
+        Lsn end = state.Members.Values.Where(member => member.Report.Timeline == archive.Timeline).Select(static member => member.Report.ReachedLsn)
+            .Aggregate(state.Vacancy?.LastLeaderLsn ?? state.Lease?.KnownLsn ?? default, Lsn.Max);
+        return new(archive.Where(static wal => !wal.IsDiscarded).Before(archive.Timeline, SegmentRange.SegmentOf(end, archive.SegmentBytes))
+            .Ranges.Select(static files => files with { First = Math.Max(files.First, 1) }));
     }
 
     /// <summary>The number of WAL files that the cluster has yet to archive, as far as the primary knows.</summary>
@@ -111,10 +129,12 @@ public static class BacklogRules
     {
         ArchiveState? archive = ArchiveState.Of(view.State);
         ArchiveObservation own = view.Observed.Archive;
+        // A discarded file has the same mark as an archived one.
+        WalSet archived = own.Archived - (archive?.Discarded() ?? default);
         bool isCurrent = own.SystemIdentifier == view.State.SystemIdentifier;
         if (RecordedPrimary(view) is not { } primary)
         {
-            if (isCurrent) archive = archive?.Settle(own.Archived);
+            if (isCurrent) archive = archive?.Settle(archived);
             return archive is null || view.State.Leader == view.Self ? archive : AsReplica(view, archive);
         }
         if (!view.Observed.Postgres.ArchivesAlone) return null;
@@ -122,7 +142,7 @@ public static class BacklogRules
         if (archive is null && !own.Archived.Ranges.Any(files => files.Timeline == primary.Timeline)) return null;
         archive ??= new(own.SystemIdentifier, view.Observed.Postgres.SegmentBytes, primary.Timeline,
             [new(new(primary.Timeline, 0, SegmentRange.OpenEnd), view.Self, false)], [], 0);
-        return AsPrimary(view, AfterPromotion(archive, primary, view.Self, view.State.Lineage).Settle(own.Archived));
+        return AsPrimary(view, AfterPromotion(archive, primary, view.Self, view.State.Lineage).Settle(archived));
     }
 
     /// <summary>Ends each timeline before the segment in which it was left. The next timeline has a copy of that segment.</summary>
@@ -157,12 +177,19 @@ public static class BacklogRules
     private static ArchiveState AsPrimary(NodeView view, ArchiveState archive)
     {
         ArchiveObservation own = view.Observed.Archive;
-        if (own.Backup is { } backup) archive = archive.Settle(archive.Gaps().Before(backup.Timeline, backup.First));
-        archive = archive.Change(archive.Where(wal => wal.Owner is not { } owner || !CanArchive(view.State, owner)), wal => wal with { Owner = view.Self });
+        if (own.Backup is { } backup) archive = archive.Settle(Abandoned(view.State, archive).Before(backup.Timeline, backup.First));
+        WalSet orphaned = archive.Where(wal => wal.Owner is not { } owner || !CanArchive(view.State, owner)) - archive.Discarded();
+        archive = archive.Change(orphaned, wal => wal with { Owner = view.Self });
         // While the archive takes no file at all, a refusal says nothing about a single file.
         WalSet failed = own.Missing + (view.Observed.Postgres.ArchivingFails ? own.Refused & archive.Gaps() : own.Refused);
         return archive.Change(archive.Where(wal => wal.Owner == view.Self) & failed, static wal => wal with { Owner = null, IsGap = true });
     }
+
+    /// <summary>The gaps that a base backup ends. When an outage of the archive is over, the backup can finish before the backlogs do.</summary>
+    private static WalSet Abandoned(ClusterState state, ArchiveState archive) =>
+        state.Members.Values.Any(static member => member is { Presence: MemberPresence.Alive, Report.DiskTrouble.Length: > 0 } && IsLowOnSpace(member))
+            ? archive.Discarded()
+            : archive.Where(wal => wal.IsGap && (wal.Owner is null || wal.Owner == state.Leader));
 
     private static ArchiveState AsReplica(NodeView view, ArchiveState archive)
     {
@@ -172,7 +199,7 @@ public static class BacklogRules
         WalSet able = own.Running + (isAble && !StandsStill(view.Observed) ? own.Held : default) - own.Refused;
         archive = archive.Change(archive.Where(wal => wal.Owner == view.Self) - able, static wal => wal with { Owner = null });
         return CanArchive(view.State, view.Self)
-            ? archive.Change(archive.Where(static wal => wal is { Owner: null, IsGap: true }) & able, wal => wal with { Owner = view.Self })
+            ? archive.Change(archive.Where(static wal => wal is { Owner: null, IsGap: true, IsDiscarded: false }) & able, wal => wal with { Owner = view.Self })
             : archive;
     }
 
@@ -181,7 +208,11 @@ public static class BacklogRules
     private static bool StandsStill(NodeObservation world) => world.Archive.Due > 0 && world.NowMs - world.Archive.ProgressMs >= StandstillMs;
 
     private static bool CanArchive(ClusterState state, NodeName node) =>
-        state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive, Report.DiskTrouble: "" };
+        state.Members.GetValueOrDefault(node) is { Presence: MemberPresence.Alive } member
+        && (member.Report.DiskTrouble.Length == 0 || (state.FeatureLevel >= FeatureLevels.FullDiskLevel && IsLowOnSpace(member)));
+
+    /// <summary>Tells a full disk, which archiving frees, from one that fails or hangs.</summary>
+    private static bool IsLowOnSpace(Member member) => member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.DiskLow);
 
     private static PrimaryServer? RecordedPrimary(NodeView view) =>
         view is { Server: PrimaryServer primary, State.Leadership: Led led } && led.Lease.Holder == view.Self && led.Promotion.Timeline == primary.Timeline

@@ -10,6 +10,7 @@ namespace Patroni.Raft.StateMachine.Commands;
 public sealed record SetArchiveState(long ExpectedVersion, ArchiveState? Archive) : Command
 {
     private const int RangeBytes = 20;
+    private const byte Pending = 0, Gap = 1, Discarded = 2;
 
     internal override CommandTag Tag => CommandTag.SetArchiveState;
 
@@ -18,14 +19,23 @@ public sealed record SetArchiveState(long ExpectedVersion, ArchiveState? Archive
         w.Int64(ExpectedVersion).Bool(Archive is not null);
         if (Archive is null) return;
         w.UInt64(Archive.SystemIdentifier).Int32(Archive.SegmentBytes).UInt32(Archive.Timeline.Value)
-            .List(Archive.Unarchived, static (w, wal) => WriteRange(w, wal.Files).OptionalNode(wal.Owner).Bool(wal.IsGap))
+            .List(Archive.Unarchived, static (w, wal) => WriteRange(w, wal.Files).OptionalNode(wal.Owner)
+                .Byte(wal.IsDiscarded ? Discarded : wal.IsGap ? Gap : Pending))
             .List(Archive.Settled, static (w, files) => WriteRange(w, files)).Int64(Archive.Version);
     }
 
     internal static SetArchiveState Read(ref WireReader r) => new(r.Int64(), !r.Bool() ? null
         : new(r.UInt64(), r.Int32(), new(r.UInt32()),
-            r.List(RangeBytes, static (ref r) => new UnarchivedWal(ReadRange(ref r), r.OptionalNode(), r.Bool())),
+            r.List(RangeBytes, ReadEntry),
             r.List(RangeBytes, ReadRange), r.Int64()));
+
+    private static UnarchivedWal ReadEntry(ref WireReader r)
+    {
+        (SegmentRange files, NodeName? owner, byte kind) = (ReadRange(ref r), r.OptionalNode(), r.Byte());
+        return kind <= Discarded
+            ? new(files, owner, kind != Pending) { IsDiscarded = kind == Discarded }
+            : throw new UndecodableException($"{kind} is no state of unarchived WAL");
+    }
 
     private static WireWriter WriteRange(WireWriter w, SegmentRange files) => w.UInt32(files.Timeline.Value).Int64(files.First).Int64(files.End);
 

@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Actions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
@@ -6,6 +7,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Reasons;
+using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Decisions;
@@ -33,6 +35,26 @@ public static class DiskDecisions
         if (IsOverdue(view, view.Memory.Disks.Raft) && !(view.MayBeWritable && view.Server is not ServerStopped))
             return Decision.Do(NodeRule.DiskEnd, $"{reason}; the agent exits so that it does not block the Raft group", new EndAgent(true));
         return null;
+    }
+
+    /// <summary>Keeps PostgreSQL stopped while the agent frees a full disk. A server that still serves as primary or streams is left running.</summary>
+    internal static Decision? AwaitSpace(NodeView view)
+    {
+        if (view.Memory.Disks.Data.State != DiskState.Full || view.State.Settings.Pause) return null;
+        string reason = view.Memory.Disks.Reason;
+        bool leads = view.State.Leader == view.Self, isRetained = !leads && SpaceRules.AwaitsRelease(view);
+        if (view.Server is not ServerStopped)
+        {
+            return isRetained && view.Server is StandbyServer { IsStreaming: false } or ServerStarting && !RetryRules.TooSoon(view, ActionKind.Stop)
+                ? Decision.Do(NodeRule.DiskStop, $"{reason}; stopping PostgreSQL, which cannot receive WAL", new RunAction(new StopAction(false)))
+                : null;
+        }
+        // The agent archives a former primary's WAL only without the lease.
+        if (leads && SpaceRules.AwaitsArchive(view)) return LeaseDecisions.Release(view, view.State.Lease!, VacancyReason.DiskTrouble, reason);
+        // An election waits for this member's answer, and the member declines without a start.
+        return view.State.Leadership is Led && (isRetained || SpaceRules.IsCleaning(view))
+            ? Decision.Wait(NodeRule.DiskWait, $"{reason}; PostgreSQL starts when the retained WAL is released, or the volume is enlarged")
+            : null;
     }
 
     /// <summary>

@@ -47,6 +47,7 @@ public static class NodeDecisions
         new("A major upgrade keeps PostgreSQL stopped, or the member has the wrong major version.", UpgradeDecisions.Decide),
         new("The member is a synchronous standby, and the primary is down.", PledgeDecisions.Pledge),
         new("An operator requested a restart or a re-clone.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Requested(view))),
+        new("The disk is full of WAL that can be released without PostgreSQL.", DiskDecisions.AwaitSpace),
         new("Poolers are paused for a switchover from this member.", PoolerDecisions.StayDown),
         new("The cluster is a standby cluster.", StandbyClusterDecisions.InStandbyCluster),
         new("The cluster is not initialized.", static view => view.State.Leadership is Uninitialized ? BootstrapDecisions.WhenUninitialized(view) : null),

@@ -24,4 +24,10 @@ public sealed record ArchiveOrder(ulong SystemIdentifier, int SegmentBytes, Time
     public WalSet Verify { get; init; }
     /// <summary>The files to delete from the backlog.</summary>
     public WalSet Drop { get; init; }
+    /// <summary>The files that an operator has given up, which PostgreSQL's archiver must skip too.</summary>
+    public WalSet Discard { get; init; }
+    /// <summary>Whether the disk is full, so that failed files are retried soon.</summary>
+    public bool IsUrgent { get; init; }
+    /// <summary>Whether to turn WAL recycling off even without a backlog, so that checkpoints free disk space.</summary>
+    public bool AvoidsRecycling { get; init; }
 }

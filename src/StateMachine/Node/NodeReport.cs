@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
@@ -33,7 +34,8 @@ internal static class NodeReport
         ProblemList urgent = Urgent(world, server, known);
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
-            [.. world.Report.Problems.Items, known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
+            [.. world.Report.Problems.Items, LowSpace.Of(world, known.Disks.Data)?.Problem(),
+                known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
                 UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
                 CollationRules.Problem(world.State, world.Self, world.Postgres.Collations)]);
         return PlannedStops.Announce(world.Report, world, known) with

@@ -11,6 +11,7 @@ using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Primary;
 using Patroni.Raft.StateMachine.Replicas;
 using Patroni.Raft.StateMachine.Slots;
+using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -75,6 +76,7 @@ internal sealed record TurnEffects(NodeView View, Decision Decision)
     private void AddMaintenance(List<Effect> effects)
     {
         effects.Add(new TendWatchdog());
+        if (View.Memory.Disks.Data.Volumes is not null) effects.Add(new KeepSpace(SpaceRules.OrderOf(View)));
         if (SlotPlan.IsDue(View, Decision)) effects.Add(new MaintainSlots(SlotPlan.Of(View)));
         if (View is { Memory.Slots.Copies.Unproven: { IsEmpty: false } unproven, State.Lease: { } lease } && lease.Holder != View.Self)
             effects.Add(new AskForHorizons(lease.Epoch, FeedCascades.Relays(View.Observed, View.Server).Add(lease.Holder), unproven));

@@ -70,6 +70,10 @@ public sealed record LookAgain : Upkeep;
 /// <param name="Order">What to do; null while the data directory must be left alone.</param>
 public sealed record KeepBacklog(ArchiveOrder? Order) : Upkeep;
 
+/// <summary>Keep or regain disk space.</summary>
+/// <param name="Order">What to do; null for nothing.</param>
+public sealed record KeepSpace(SpaceOrder? Order) : Upkeep;
+
 /// <summary>Ask the archive for a file, through <c>restore_command</c>.</summary>
 /// <param name="File">The file.</param>
 /// <param name="LimitMs">When the call is killed. The probe then has no answer.</param>

@@ -28,4 +28,6 @@ public sealed record DirectoryObservation
     public DiscardedWal? Discarded { get; init; }
     /// <summary>The latest probe of data directory and WAL.</summary>
     public DiskProbeResult DiskProbe { get; init; } = DiskProbeResult.None;
+    /// <summary>Read only while space is low. Null before the first reading, and empty after a failure.</summary>
+    public StoredWal? StoredWal { get; init; }
 }

@@ -29,6 +29,9 @@ public sealed record DiskProbeResult(long BeganMs, long? EndedMs, long FreeBytes
     /// <summary>Space left for WAL, which can be on a disk of its own. It counts only with <see cref="SegmentBytes"/>.</summary>
     public long WalFreeBytes { get; init; }
 
+    /// <summary>The volumes of <c>pg_wal</c> and of the data directory, which may be the same; null if they were not measured.</summary>
+    public (VolumeSpace Wal, VolumeSpace Data)? Volumes { get; init; }
+
     /// <summary>Whether it takes so long that it must be watched closely.</summary>
     /// <param name="nowMs">CLOCK_BOOTTIME milliseconds.</param>
     public bool IsLate(long nowMs) => EndedMs is null && nowMs - BeganMs >= 2 * DiskHealth.SecondLookMs;
@@ -77,6 +80,9 @@ public sealed record DiskHealth
     /// <summary>Space left at the last probe; -1 when not known.</summary>
     public long FreeBytes { get; private init; } = -1;
 
+    /// <summary>The last known <see cref="DiskProbeResult.Volumes"/>.</summary>
+    public (VolumeSpace Wal, VolumeSpace Data)? Volumes { get; private init; }
+
     /// <summary>For how long the present write has hung, in milliseconds; 0 when the last write has ended.</summary>
     public long HungMs { get; private init; }
     /// <summary>The longest <see cref="HungMs"/> since the disk was healthy.</summary>
@@ -101,7 +107,7 @@ public sealed record DiskHealth
         if (probe.EndedMs is not { } ended)
             return nowMs - probe.BeganMs >= hungAfterMs ? Hanging(probe.BeganMs, nowMs, hungAfterMs) : this;
         if (probe.BeganMs == CountedMs) return this;
-        DiskHealth counted = this with { CountedMs = probe.BeganMs, FreeBytes = probe.FreeBytes, HungMs = 0 };
+        DiskHealth counted = this with { CountedMs = probe.BeganMs, FreeBytes = probe.FreeBytes, Volumes = probe.Volumes ?? Volumes, HungMs = 0 };
         // A write that ended after all is no better than a hung one while every one of them takes so long.
         if (ended - probe.BeganMs >= hungAfterMs) return counted with { Failures = Failures + 1, Successes = 0 };
         bool isFull = probe.FreeBytes >= 0 && probe.FreeBytes < NeededBytes;

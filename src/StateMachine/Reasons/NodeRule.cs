@@ -41,6 +41,7 @@ public sealed class NodeRule
     internal static readonly NodeRule DemotionArchive = new("demotion.archive", RuleKind.Trouble);
     internal static readonly NodeRule DemotionConsumer = new("demotion.consumer", RuleKind.Trouble);
     internal static readonly NodeRule DemotionStopFailed = new("demotion.stop-failed", RuleKind.Trouble);
+    internal static readonly NodeRule DiskWait = new("disk.wait", RuleKind.Trouble);
     internal static readonly NodeRule ElectionPromotionFailed = new("election.promotion-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowCloneFailed = new("follow.clone-failed", RuleKind.Trouble);
     internal static readonly NodeRule FollowDetachFirst = new("follow.detach-first", RuleKind.Routine);

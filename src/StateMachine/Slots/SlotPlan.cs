@@ -59,6 +59,32 @@ public static class SlotPlan
         return duties.ToImmutable();
     }
 
+    /// <summary>The slots as their files show them. They are known only while space is low, so that an operator can drop one without PostgreSQL.</summary>
+    public static ImmutableArray<SlotDuty> OfStored(NodeView view)
+    {
+        if (view.Observed.Directory.StoredWal is not { } stored) return [];
+        SortedDictionary<string, Wanted> wanted = WantedBy(view);
+        return [.. stored.Slots.Select(slot => wanted.TryGetValue(slot.Name, out Wanted? want)
+            ? new SlotDuty(slot.Name, want.Owner, SlotStep.Keep, SlotRule.Needed) { Member = want.Member, Present = slot }
+            : OfOther(view, slot) with { Present = slot })];
+    }
+
+    /// <summary>
+    /// From where a slot's consumer needs WAL; null if it needs none. A member with a full disk cannot advance or drop
+    /// its physical slots, so this is the position that the plan would give them.
+    /// </summary>
+    internal static Lsn? NeededFrom(NodeView view, ReplicationSlot slot)
+    {
+        if (slot.KeptFrom is not { IsValid: true } at) return null;
+        DiskHealth disk = view.Memory.Disks.Data;
+        if (!slot.IsPhysical || slot.Active || disk.State != DiskState.Full || view.State.Settings.Pause || IsIgnored(view, slot)) return at;
+        if (WantedBy(view).GetValueOrDefault(slot.Name) is not { } want) return WasMade(view.State, slot.Name) ? null : at;
+        at = Lsn.Max(at, want.Reached ?? at);
+        bool isAway = want is { Owner: SlotOwner.Member, Member: { } member }
+            && view.State.Members[member] is not { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
+        return isAway && SlotRules.GivesUp(disk, false, at, EndOf(view)) ? null : at;
+    }
+
     private static SortedDictionary<string, Wanted> WantedBy(NodeView view)
     {
         var wanted = new SortedDictionary<string, Wanted>(StringComparer.Ordinal);
@@ -221,5 +247,10 @@ public static class SlotPlan
         && !IsIgnored(view, slot);
 
     /// <summary>PostgreSQL moves a slot no further than this: what a primary has written, what a standby has replayed.</summary>
-    internal static Lsn EndOf(NodeView view) => view.Server is PrimaryServer primary ? primary.WriteLsn : ((StandbyServer)view.Server).ReplayLsn;
+    internal static Lsn EndOf(NodeView view) => view.Server switch
+    {
+        PrimaryServer primary => primary.WriteLsn,
+        StandbyServer standby => standby.ReplayLsn,
+        _ => (view.Data as PresentData)?.ControlLsn ?? default,
+    };
 }

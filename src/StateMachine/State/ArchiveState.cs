@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Serialization;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.StateMachine.State;
@@ -7,7 +8,12 @@ namespace Patroni.Raft.StateMachine.State;
 /// <param name="Files">The files.</param>
 /// <param name="Owner">The member that archives them; null if no member does.</param>
 /// <param name="IsGap">Whether the primary lacks them, or the archive has refused them.</param>
-public sealed record UnarchivedWal(SegmentRange Files, NodeName? Owner, bool IsGap);
+public sealed record UnarchivedWal(SegmentRange Files, NodeName? Owner, bool IsGap)
+{
+    /// <summary>Whether an operator has given the files up. They are a gap without an owner, and no member keeps them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsDiscarded { get; init; }
+}
 
 /// <summary>The WAL that a recovery of the current timeline needs, and that the archive may lack.</summary>
 /// <param name="SystemIdentifier">The database system that wrote the WAL.</param>
@@ -31,6 +37,12 @@ public sealed record ArchiveState(ulong SystemIdentifier, int SegmentBytes, Time
     /// <summary>The files that the primary could not archive.</summary>
     public WalSet Gaps() => Where(static wal => wal.IsGap);
 
+    /// <summary>The gaps that an operator has ordered.</summary>
+    public WalSet Discarded() => Where(static wal => wal.IsDiscarded);
+
+    /// <summary>Gives up files. They stay a gap until the next base backup.</summary>
+    public ArchiveState Discard(WalSet files) => Change(files, static wal => wal with { Owner = null, IsGap = true, IsDiscarded = true });
+
     /// <summary>The files of earlier timelines that are still being archived.</summary>
     public WalSet Backlog() => Where(wal => !wal.IsGap && wal.Files.Timeline < Timeline);
 
@@ -52,7 +64,7 @@ public sealed record ArchiveState(ulong SystemIdentifier, int SegmentBytes, Time
     /// <summary>Replaces the entries. They are merged and sorted, so that equal content gives equal arrays.</summary>
     internal ArchiveState With(IEnumerable<UnarchivedWal> entries) => this with
     {
-        Unarchived = [.. entries.GroupBy(static wal => (wal.Owner, wal.IsGap))
+        Unarchived = [.. entries.GroupBy(static wal => (wal.Owner, wal.IsGap, wal.IsDiscarded))
             .SelectMany(static alike => Parts(alike.First(), new(alike.Select(static wal => wal.Files))))
             .OrderBy(static wal => (wal.Files.Timeline.Value, wal.Files.First))],
     };

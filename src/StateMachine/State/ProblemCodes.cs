@@ -29,6 +29,8 @@ public static class ProblemCodes
     public const string Configuration = "config.not-applied";
     /// <summary>A disk is full, fails or hangs.</summary>
     public const string Disk = "disk.trouble";
+    /// <summary>The volume of the data or the WAL is nearly or completely full, and works otherwise.</summary>
+    public const string DiskLow = "disk.low";
     /// <summary>The node waits for its Raft group to form, or to be added to it.</summary>
     public const string GroupWait = "raft.waiting";
     /// <summary>The lease file cannot be written.</summary>

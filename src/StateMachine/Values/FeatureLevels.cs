@@ -103,4 +103,7 @@ public static class FeatureLevels
 
     /// <summary>The feature level from which the log knows <c>manage_synchronized_standby_slots</c>.</summary>
     public const int StandbySlotsLevel = 8;
+
+    /// <summary>The feature level from which a member with a full disk keeps its WAL backlog, and an operator can discard unarchived WAL.</summary>
+    public const int FullDiskLevel = 9;
 }

@@ -22,7 +22,7 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
         SharedMemory = new(Path.Combine(Directory, "s"), 16, "1777");
         RuntimeDisk = new(Path.Combine(Directory, "v"), 1);
         DataDirectory = Path.Combine(DataDisk.Path, "pgdata");
-        RaftDirectory = Path.Combine(RaftDisk.Path, "raft");
+        RaftDirectory = Path.Combine((cluster.Options.OneDisk ? DataDisk : RaftDisk).Path, "raft");
         Prefix = Furnished();
         using Process probe = Process.Start(new ProcessStartInfo("nsenter", cluster.Network.Inside(number, "sleep", "60")))!;
         netns = WaitForNamespace(probe.Id);

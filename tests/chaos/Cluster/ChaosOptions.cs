@@ -32,6 +32,9 @@ internal sealed record ChaosOptions() : HarnessOptions("chaos", Ttl: 10, LoopWai
     /// <summary>Changes a data node's <c>postgresql</c> section.</summary>
     public Action<ChaosNode, JsonNode>? ConfigurePostgres { get; init; }
 
+    /// <summary>Whether the Raft log is on the disk of the data directory.</summary>
+    public bool OneDisk { get; init; }
+
     /// <summary>How long clients wait for a login.</summary>
     public int LoginSeconds { get; init; } = 3;
 

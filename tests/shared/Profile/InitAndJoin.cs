@@ -25,7 +25,7 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
         ]);
     }
 
-    public async Task StartAsync(HarnessNode node, string site, JsonObject shared, PgBouncer pooler)
+    public async Task StartAsync(HarnessNode node, string site, JsonObject shared, PgBouncer? pooler)
     {
         string written = await File.ReadAllTextAsync(node.ClusterFile);
         JsonNode file = JsonNode.Parse(SettingJson.Write(ConfigurationFiles.Parse(written, node.ClusterFile, [])!))!;
@@ -34,7 +34,7 @@ internal sealed class InitAndJoin(ICluster cluster, ProfileOptions options)
             file.Merge(shared);
             // The tests expect that every voter can take over, as with Patroni.
             file["bootstrap"]!["dcs"]!["synchronous_cross_site"] = "any";
-            file["pooler"] = PgBouncer.Section(pooler);
+            if (pooler is not null) file["pooler"] = PgBouncer.Section(pooler);
             file["raft"]!["join"] = new JsonArray(node.ApiUrl);
             // The manual asks for ten times the round trip.
             file["raft"]!["election_timeout"] = $"{(int)Math.Max(500, 10_000 * options.MaximumLatency)}ms";

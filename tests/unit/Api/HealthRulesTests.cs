@@ -259,6 +259,14 @@ public sealed class HealthRulesTests
     public void Readers_are_sent_away_from_a_node_that_was_removed(string path, bool expected) =>
         Assert.Equal(expected, Passes(path, Snapshot(1) with { IsRemoved = true }));
 
+    [Fact]
+    public void Readers_are_sent_away_from_a_full_replica_that_does_not_stream()
+    {
+        NodeSnapshot full = Snapshot(1) with { DataDisk = SpaceViews.Disk(free: 0) };
+        Assert.True(Passes("/replica", full));
+        Assert.False(Passes("/replica", full with { Report = full.Report with { ReplicationState = "in archive recovery" } }));
+    }
+
     [Theory]
     [InlineData(0, 20_000, true)]
     [InlineData(0, 20_001, false)]

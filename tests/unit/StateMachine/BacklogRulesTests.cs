@@ -150,6 +150,53 @@ public sealed class BacklogRulesTests
         Assert.IsType<EndAgent>(Assert.Single(NodeDecisions.Decide(view.WithNowMs(view.NowMs + 30_000)).Effects));
     }
 
+    [Theory]
+    [InlineData(ProblemCodes.DiskLow, "a")]
+    [InlineData(ProblemCodes.Disk, "b")]
+    public void A_full_disk_keeps_its_backlog_and_a_failing_disk_does_not(string code, string owner)
+    {
+        ReportDiskTrouble(code);
+        Settle(() => Primary(B, 2, new() { Held = Left }));
+        Assert.Equal(Left, OwnedBy(new(owner)));
+    }
+
+    [Fact]
+    public void A_base_backup_does_not_delete_wal_that_a_member_can_still_archive()
+    {
+        NodeView BackedUp() => Primary(B, 2, new() { Missing = Left, Backup = SegmentRange.Of(new(2), 12) });
+        cluster.Silence("a");
+        Settle(() => Primary(B, 2, new() { Missing = Left }));
+        ReportDiskTrouble(ProblemCodes.DiskLow);
+        Settle(BackedUp);
+        Assert.Equal(Left, Archive.Gaps());
+
+        cluster.Touch("a");
+        Settle(() => Replica(A, new() { IsCollected = true, Held = Left }));
+        Settle(BackedUp);
+        Assert.Equal(Left, Archive.Gaps());
+    }
+
+    [Fact]
+    public void Discarded_segments_stay_a_gap_without_an_owner_until_a_base_backup()
+    {
+        cluster.Renew(In(12));
+        WalSet files = BacklogRules.Discardable(cluster.State);
+        Assert.Equal(Left + Files(2, 9, 11), files);
+        cluster.Accept(new SetArchiveState(Archive.Version, Archive.Discard(files)));
+
+        Settle(() => Primary(B, 2, new() { Archived = Files(2, 0, 11) }));
+        Settle(() => Replica(A, new() { IsCollected = true, Held = Left }));
+        ArchiveOrder order = BacklogRules.OrderOf(Primary(B, 2, new()))!;
+        Assert.Equal((files, files, default(WalSet)), (order.Discard, order.Drop & files, order.Keep));
+        Assert.Equal(files, Archive.Where(static wal => wal is { IsGap: true, Owner: null }));
+
+        Settle(() => Primary(B, 2, new() { Backup = SegmentRange.Of(new(2), 12) }));
+        Assert.True(Archive.Gaps().IsEmpty);
+    }
+
+    private void ReportDiskTrouble(string code) => cluster.Accept(new TouchMember(A,
+        cluster.State.Members[A].Report with { DiskTrouble = "trouble", Problems = ProblemList.Of(new MemberProblem(code, "trouble")) }));
+
     private WalSet OwnedBy(NodeName node) => Archive.Where(wal => wal.Owner == node) & Archive.Backlog();
 
     /// <summary>Applies the member's change. A second one must not follow, or the Raft log would grow without end.</summary>

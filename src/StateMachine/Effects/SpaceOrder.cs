@@ -1,0 +1,18 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Effects;
+
+/// <summary>What a member does to keep or regain disk space.</summary>
+public sealed record SpaceOrder
+{
+    /// <summary>Whether to allocate the reserve file.</summary>
+    public bool FillsReserve { get; init; }
+    /// <summary>Whether to delete temporary files and recycled segments, and to use the reserve if needed. PostgreSQL is stopped.</summary>
+    public bool MakesRoom { get; init; }
+    /// <summary>Whether to read <see cref="Observations.StoredWal"/>.</summary>
+    public bool ReadsWal { get; init; }
+    /// <summary>The segments to delete from <c>pg_wal</c>.</summary>
+    public WalSet Remove { get; init; }
+    /// <summary>Whether to request a checkpoint or a restartpoint.</summary>
+    public bool Checkpoints { get; init; }
+}

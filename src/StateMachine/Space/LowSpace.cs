@@ -1,0 +1,75 @@
+using System.Numerics;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Space;
+
+/// <summary>A volume that is running out of space, and the cause.</summary>
+/// <param name="FreeBytes">The free space.</param>
+/// <param name="RetainedBytes">The WAL that the archive or a slot retains; 0 if that is not the cause.</param>
+/// <param name="Slot">The slot that retains the WAL; null for the archive.</param>
+public sealed record LowSpace(long FreeBytes, long RetainedBytes, string? Slot)
+{
+    /// <summary>A working archiver or consumer is often behind by fewer segments than this.</summary>
+    internal const int NotableSegments = 4;
+
+    /// <summary>Null while there is enough space. Retained WAL counts as soon as it has taken half of the space that it can take.</summary>
+    public static LowSpace? Of(NodeObservation world, DiskHealth disk)
+    {
+        if (disk is not { Volumes: var (wal, data), State: DiskState.Healthy or DiskState.Full } || world.Data is not PresentData) return null;
+        (long bytes, string? slot) = Retention(world);
+        if (bytes >= (long)NotableSegments * world.Postgres.SegmentBytes && (wal.IsLow || bytes > wal.FreeBytes)) return new(wal.FreeBytes, bytes, slot);
+        return data.IsLow ? new(data.FreeBytes, 0, null) : wal.IsLow || disk.State == DiskState.Full ? new(disk.FreeBytes, 0, null) : null;
+    }
+
+    /// <summary>The warning. Sizes are rounded to powers of two, because every change of the text is a Raft log entry.</summary>
+    public MemberProblem Problem()
+    {
+        string retained = $"at least {Size(BitOperations.Log2((ulong)RetainedBytes))} of WAL";
+        string cause = RetainedBytes == 0 ? "; enlarge the volume, delete unrelated files, or end queries with large temporary files"
+            : Slot is not null ? $", and replication slot {Slot} retains {retained}; repair the slot's consumer, or run 'patroni-raft slots --drop {Slot}'"
+            : $", and {retained} is not archived; repair the archive, or give up that WAL with 'patroni-raft archive --discard'";
+        return new(ProblemCodes.DiskLow, $"less than {Size(Math.Max(24, BitOperations.Log2((ulong)FreeBytes) + 1))} is free for data or WAL{cause}");
+
+        static string Size(int exponent) => exponent >= 30 ? $"{1L << (exponent - 30)} GiB" : $"{1L << exponent >> 20} MiB";
+    }
+
+    /// <summary>The end of the local WAL, as far as it is known.</summary>
+    internal static Lsn EndOfWal(NodeObservation world) => world switch
+    {
+        { Server: PrimaryServer primary } => primary.WriteLsn,
+        { Server: StandbyServer standby } => standby.ReachedLsn,
+        { Data: PresentData data } => data.WalEnd?.Lsn ?? data.ControlLsn,
+        _ => default,
+    };
+
+    /// <summary>The number of files that wait for the local archiver or are in the backlog.</summary>
+    internal static long UnarchivedFiles(NodeObservation world) =>
+        world.Archive.Held.Count + Math.Max(world.Postgres.ArchiveWaiting, world.Directory.StoredWal?.Waiting ?? 0);
+
+    private static (long Bytes, string? Slot) Retention(NodeObservation world)
+    {
+        Lsn end = EndOfWal(world);
+        int segmentBytes = world.Postgres.SegmentBytes;
+        ArchiveState? archive = ArchiveState.Of(world.State);
+        long files = UnarchivedFiles(world);
+        // The count of waiting files has an upper limit, and the cluster's record has none.
+        if (world.Server is PrimaryServer primary && archive is not null)
+        {
+            WalSet own = archive.Where(wal => !wal.IsGap && wal.Files.Timeline == primary.Timeline);
+            files = Math.Max(files, own.Before(primary.Timeline, SegmentRange.SegmentOf(end, archive.SegmentBytes)).Count);
+        }
+        (long Bytes, string? Slot) most = (files * segmentBytes, null);
+        foreach (ReplicationSlot slot in world.Server is PrimaryServer or StandbyServer ? world.Slots.All : world.Directory.StoredWal?.Slots ?? [])
+        {
+            if (slot.KeptFrom is not { IsValid: true } from || Lsn.Lag(from, end) <= most.Bytes) continue;
+            // The member slots of a standby wait for the archive.
+            bool isForArchive = world.Data is PresentData { IsStandby: true } && archive?.RetainedUntil() <= from
+                && world.State.Members.Keys.Any(member => SlotNames.Of(member) == slot.Name);
+            most = (Lsn.Lag(from, end), isForArchive ? null : slot.Name);
+        }
+        return most;
+    }
+}
