@@ -136,6 +136,7 @@ public sealed partial class BackupManager
         try
         {
             if (Repositories.Settings.Repository is { } repository) await Repositories.InstallAsync(repository, cancellation);
+            await RemoveUnfinishedAsync(run);
             if (!run.Target.IsValid) await AwaitArchivingAsync(run, cancellation);
             var job = new BackupJob(Repositories.Settings, State.Settings.Backup, step => progress = step, LogOutput);
             if (run.IsBackup)
@@ -146,9 +147,25 @@ public sealed partial class BackupManager
         }
         catch (Exception error)
         {
+            await RemoveUnfinishedAsync(run);
             return cancellation.IsCancellationRequested || (!run.Target.IsValid && !isPrimary())
                 ? run with { Status = BackupStatus.Interrupted, Detail = $"{Self} stopped running as the primary" }
                 : run with { Status = BackupStatus.Failed, Detail = ErrorText.Of(error) };
+        }
+    }
+
+    /// <summary>The remains of a backup can fill the repository, which stops archiving. A cancelled run cleans up too.</summary>
+    private async Task RemoveUnfinishedAsync(BackupRun run)
+    {
+        if (!run.IsBackup || !isPrimary() || Repositories.Settings.Repository is not { } repository) return;
+        using var limit = new CancellationTokenSource(FetchLimit);
+        try
+        {
+            await UnfinishedBackups.RemoveAsync(repository, isPrimary, limit.Token);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or OperationCanceledException)
+        {
+            LogFailure($"the remains of failed backups may still be in {repository.Location}, and the next backup tries again: {ErrorText.Of(error)}");
         }
     }
 

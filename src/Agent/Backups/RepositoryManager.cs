@@ -52,8 +52,8 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";
     }
 
-    /// <summary>Reads the probes of all members. Returns the number of backups that the cluster's stanza has already.</summary>
-    public async Task<int> ReadProbesAsync(BackupRepository repository, CancellationToken cancellation)
+    /// <summary>Reads the probes of all members. Returns what the cluster's stanza has already.</summary>
+    public async Task<RepositoryContents> ReadProbesAsync(BackupRepository repository, CancellationToken cancellation)
     {
         var tool = new PgBackRest(repository);
         foreach (Peer peer in State.Peers.Values.Where(static peer => peer.Kind != PeerKind.Witness))
@@ -66,7 +66,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
             throw new IOException($"the stanza {repository.Stanza} in {repository.Location} belongs to another cluster; choose another path");
         return State.LatestPromotion is { } latest && contents.IsAheadOf(latest.Timeline)
             ? throw new IOException($"another server has archived {contents.LastSegment} to {repository.Location}; choose another path")
-            : contents.Backups.Count;
+            : contents;
     }
 
     /// <summary>Creates the cluster's stanza, unless it exists.</summary>

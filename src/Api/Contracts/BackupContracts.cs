@@ -39,4 +39,8 @@ public sealed record RepositoryRequest(
 public sealed record RepositoryResponse(
     [Doc("Why the step failed.")] string? Problem = null,
     [Doc("After write: whether archive_mode is off.")] bool NeedsRestart = false,
-    [Doc("After read: the number of existing backups.")] int Backups = 0);
+    [Doc("After read: the number of existing backups.")] int Backups = 0,
+    [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null);
+
+/// <summary>The retention and the schedules of a repository, as in the section <c>backup</c>.</summary>
+public sealed record BackupPolicy(long Retention, string? Schedule = null, string? FullSchedule = null, string? VerifySchedule = null);

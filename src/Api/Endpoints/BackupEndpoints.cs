@@ -8,6 +8,7 @@ using Patroni.Raft.Api.Hosting;
 using Patroni.Raft.Api.Http;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.State;
@@ -71,7 +72,12 @@ internal static class BackupEndpoints
         RepositoryManager manager = backups.Repositories;
         BackupRepository repository = manager.Named(request.Repository!);
         if (request.Step == "write") return new(NeedsRestart: await manager.WriteProbeAsync(repository, cancellation));
-        if (request.Step == "read") return new(Backups: await manager.ReadProbesAsync(repository, cancellation));
+        if (request.Step == "read")
+        {
+            RepositoryContents contents = await manager.ReadProbesAsync(repository, cancellation);
+            return new(Backups: contents.Backups.Count,
+                Policy: contents.NewestSettings() is { } used ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule) : null);
+        }
         await (request.Step == "create" ? RepositoryManager.CreateStanzaAsync(repository, cancellation) : manager.CleanAsync(repository, cancellation));
         return new();
     }

@@ -17,6 +17,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
 {
     private static readonly TimeSpan StepLimit = TimeSpan.FromSeconds(150), CleanLimit = TimeSpan.FromSeconds(15);
 
+    private static readonly BackupPolicy Defaults = new(0, "0 1 * * *", "0 1 * * SUN", "0 5 * * SUN");
+
     private readonly BackupClient backups = new(cluster.Api);
     private (string Name, Uri Api)[] members = [];
 
@@ -32,11 +34,15 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         long kept = retention ?? settings.Backup.Retention;
         long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
         int existing;
+        BackupPolicy? inherited;
         try
         {
             terminal.Output.WriteLine($"Checking that {string.Join(", ", members.Select(static member => member.Name))} share the repository {choice.Location}.");
             bool needsRestart = (await StepAsync("write", repository, members, cancellation)).Any(static answer => answer.NeedsRestart);
-            existing = (await StepAsync("read", repository, members, cancellation))[0].Backups;
+            RepositoryResponse found = (await StepAsync("read", repository, members, cancellation))[0];
+            (existing, inherited) = (found.Backups, found.Policy);
+            // A default must not expire backups. Without recorded settings, all of them and the next one are kept.
+            if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
             if (existing > 0 && former?.Location != repository.Location)
                 Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
             if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
@@ -44,14 +50,14 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             if (needsRestart) Confirm("Archiving needs a rolling restart, which disconnects the clients once.");
             await StepAsync("create", repository, [.. members.Where(member => member.Name == view.Leader!.Name)], cancellation);
             if (needsRestart) await RestartAsync(view, cancellation);
-            await PatchAsync(Change(settings, repository, kept), cancellation);
+            await PatchAsync(Change(settings, repository, (inherited ?? Defaults) with { Retention = kept }), cancellation);
         }
         finally
         {
             await Task.WhenAll(members.Select(member => backups.StepAsync(member.Api, new("clean", repository.Name), CleanLimit, cancellation)));
         }
         terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {kept} full backups.");
-        if (former is null) terminal.Output.WriteLine("Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00.");
+        if (former is null) terminal.Output.WriteLine(DescribeSchedules(inherited));
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
         // The primary starts the first backup of a new repository by itself.
         if (repository == former)
@@ -101,13 +107,22 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         });
     }
 
+    private static string DescribeSchedules(BackupPolicy? inherited) => inherited is null
+        ? "Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00."
+        : $"Schedules in UTC, from the newest backup: differential {inherited.Schedule ?? "never"}, full {inherited.FullSchedule ?? "never"}, "
+            + $"verification {inherited.VerifySchedule ?? "never"}.";
+
     private static bool IsEncrypted(string? options) => options?.Contains("repo1-cipher-pass=", StringComparison.Ordinal) == true;
 
-    private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, long retention)
+    private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, BackupPolicy policy)
     {
-        SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{retention}", SettingScalarKind.Number)));
+        SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{policy.Retention}", SettingScalarKind.Number)));
         if (settings.Backup.IsOn) return Map(("backup", backup));
-        backup = backup.Merge(Map(("schedule", Text("0 1 * * *")), ("full_schedule", Text("0 1 * * SUN")), ("verify_schedule", Text("0 5 * * SUN"))));
+        foreach ((string key, string? schedule) in
+            new[] { ("schedule", policy.Schedule), ("full_schedule", policy.FullSchedule), ("verify_schedule", policy.VerifySchedule) })
+        {
+            if (schedule is not null) backup = backup.With(key, Text(schedule));
+        }
         // archive_timeout limits the commits that are lost with all nodes.
         SettingMap parameters = Map(("archive_command", new SettingNull()),
             ("archive_timeout", Text(settings.Postgresql.Parameters.GetValueOrDefault("archive_timeout", "60s"))));

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Backups;
@@ -45,6 +46,13 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
     internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
+    /// <summary>False if pgBackRest reports that no process on this host holds the backup lock.</summary>
+    public bool MayBeBackingUp { get; init; } = true;
+
+    /// <summary>The settings with which the newest backup was taken; null if it does not record them.</summary>
+    public BackupSettings? NewestSettings() =>
+        Backups is [.., { Configuration: { } json }] && SettingJson.ParseObject(json, []) is { } stored ? BackupSettings.Read(stored.Section("backup")) : null;
+
     /// <summary>Whether the archive has WAL that a primary on this timeline cannot have written.</summary>
     public bool IsAheadOf(TimelineId timeline) => SegmentRange.Parse(LastSegment ?? "", UsualSegmentBytes)?.Timeline > timeline;
 
@@ -57,7 +65,12 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
                 + "If it is encrypted, --options-file must have its repo1-cipher-pass");
         JsonElement[] systems = [.. stanza.GetProperty("db").EnumerateArray()];
         return new(systems.Length > 0, [.. stanza.GetProperty("backup").EnumerateArray().Select(backup => Read(backup, systems))],
-            stanza.GetProperty("archive").EnumerateArray().Select(static archive => archive.GetProperty("max").GetString()).LastOrDefault());
+            stanza.GetProperty("archive").EnumerateArray().Select(static archive => archive.GetProperty("max").GetString()).LastOrDefault())
+        {
+            MayBeBackingUp = !(stanza.TryGetProperty("status", out JsonElement state) && state.TryGetProperty("lock", out JsonElement locks)
+                && locks.TryGetProperty("backup", out JsonElement own) && own.TryGetProperty("held", out JsonElement held)
+                && held.ValueKind == JsonValueKind.False),
+        };
     }
 
     private static StoredBackup Read(JsonElement backup, JsonElement[] systems)

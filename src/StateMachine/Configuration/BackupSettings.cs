@@ -36,7 +36,8 @@ public readonly partial record struct BackupSettings(string? Repository, string?
             ? cron.GetNextOccurrence(DateTimeOffset.FromUnixTimeMilliseconds(after), TimeZoneInfo.Utc)?.ToUnixTimeMilliseconds()
             : null;
 
-    internal static BackupSettings Read(SettingMap section)
+    /// <summary>Reads the section.</summary>
+    public static BackupSettings Read(SettingMap section)
     {
         string? Value(string key) => SettingReader.Text(section[key])?.Trim() is { Length: > 0 } text ? text : null;
         return new(Value("repository"), Value("command"), SettingReader.Integer(section["retention"]) ?? 2, Value("schedule"), Value("full_schedule"),

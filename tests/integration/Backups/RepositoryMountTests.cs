@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Xunit;
 
@@ -33,6 +34,14 @@ public sealed class RepositoryMountTests
             Assert.Contains("free space", (await cluster.CommandAsync("backup", "now")).Error);
             await (await cluster.PrimaryAsync()).SqlAsync("CREATE TABLE written_meanwhile ()");
             await Shell.MustAsync("env", [.. mounts.Prefix, "rm", $"{repository}/filler"]);
+            Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "verify")}");
+
+            // The next full backup does not fit. A table would fill the repository with its WAL first.
+            TestNode primary = await cluster.PrimaryAsync();
+            await File.WriteAllBytesAsync(Path.Combine(primary.DataDirectory, "large"), RandomNumberGenerator.GetBytes(64 << 20));
+            Assert.Contains("pgBackRest failed", (await cluster.CommandAsync("backup", "now", "--full")).Error);
+            var stored = await Shell.RunAsync("env", [.. mounts.Prefix, "find", repository, "-type", "d", "-name", "*-*F"]);
+            Assert.Single(stored.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries));
             Assert.Contains("succeeded", $"{await cluster.CommandAsync("backup", "verify")}");
         });
     }
