@@ -90,7 +90,7 @@ internal sealed class NodeDirectory : IDisposable
                     + "directory contains a Raft log.");
             }
 
-            if (meta is { HasLog: true } && !hasLog)
+            if (!hasLog && (meta is { HasLog: true } || HasName || Files.Exists(FlushMark.FileName)))
             {
                 throw new LogDamagedException($"The Raft log in {Files.Path} is missing, although this node is a member "
                     + "of a Raft group.");

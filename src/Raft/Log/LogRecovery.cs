@@ -1,3 +1,4 @@
+using DotNext.Net.Cluster;
 using Patroni.Raft.Raft.Storage;
 
 namespace Patroni.Raft.Raft.Log;
@@ -20,7 +21,7 @@ internal static class LogRecovery
         => directory.List().Any(name => SegmentHeader.SequenceOf(name) is not null || SnapshotFile.IndexOf(name) is not null);
 
     /// <exception cref="LogDamagedException">The log cannot be trusted; nothing was changed.</exception>
-    public static RecoveredLog Run(ILogDirectory directory, int frameBytesLimit)
+    public static RecoveredLog Run(ILogDirectory directory, int frameBytesLimit, ClusterMemberId self = default)
     {
         var names = directory.List();
         var sequences = names.Select(SegmentHeader.SequenceOf).OfType<long>().ToList();
@@ -47,6 +48,12 @@ internal static class LogRecovery
                 + $"{header.SnapshotIndex}.");
         }
 
+        if (replay.HighestIndex < SealedIndex(header, self) || end < FlushMark.Read(directory, header.Sequence))
+        {
+            throw new LogDamagedException($"Raft log segment {path} is damaged at offset {end}: records that were "
+                + "flushed are missing or unreadable.");
+        }
+
         // First of all, because they may fill the disk.
         foreach (var leftover in names.Where(leftover => leftover.EndsWith(AtomicFile.TemporarySuffix, StringComparison.Ordinal)))
         {
@@ -59,6 +66,11 @@ internal static class LogRecovery
         RemoveLeftovers(directory, rewritten);
         return new RecoveredLog(rewritten, tail, replay.Term, length, Math.Max(0, bytes.Span.LastIndexOfAnyExcept((byte)0) + 1 - end));
     }
+
+    /// <summary>Older segments have no seal. But a sole founder writes its first entry together with its first term.</summary>
+    private static long SealedIndex(SegmentHeader header, ClusterMemberId self) => header.SealedIndex
+        ?? (header is { Term.Term: > 0, Configuration.Members.Count: 1 }
+            && ClusterMemberId.FromEndPoint(header.Configuration.Members.Single()) == self ? 1 : 0);
 
     private static (SegmentHeader Header, int Start) ReadHeader(ReadOnlySpan<byte> bytes, string path)
     {
@@ -129,7 +141,7 @@ internal static class LogRecovery
         {
             var oldSegment = SegmentHeader.SequenceOf(name) is { } sequence && sequence != header.Sequence;
             var otherSnapshot = SnapshotFile.IndexOf(name) is { } index && index != header.SnapshotIndex;
-            if (oldSegment || otherSnapshot)
+            if (oldSegment || otherSnapshot || name == FlushMark.FileName)
             {
                 directory.Delete(name);
             }

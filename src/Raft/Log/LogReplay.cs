@@ -7,6 +7,9 @@ internal sealed class LogReplay(LogTail tail, TermState term)
 
     public TermState Term { get; private set; } = term;
 
+    /// <summary>The highest index that was read, even if a later record truncated it.</summary>
+    public long HighestIndex { get; private set; } = tail.LastIndex;
+
     public void OnEntry(long index, in LogEntry entry)
     {
         if (index != Tail.LastIndex + 1)
@@ -26,6 +29,7 @@ internal sealed class LogReplay(LogTail tail, TermState term)
         }
 
         Tail.Append(entry);
+        HighestIndex = Math.Max(HighestIndex, index);
     }
 
     public void OnTruncate(long fromIndex)

@@ -102,7 +102,7 @@ internal sealed partial class LogStore : IAsyncDisposable
     /// <summary>Recovers the log of a directory and starts the writer.</summary>
     /// <exception cref="LogDamagedException">The files cannot be trusted.</exception>
     public static LogStore Open(ILogDirectory directory, LogStoreOptions options, ClusterMemberId self)
-        => new(directory, LogRecovery.Run(directory, options.FrameBytesLimit), options, self);
+        => new(directory, LogRecovery.Run(directory, options.FrameBytesLimit, self), options, self);
 
     public Task<long> AppendOwnAsync(LogEntry entry) => Enqueue(w => w.AppendOwn(entry));
 

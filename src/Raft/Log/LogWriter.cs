@@ -16,6 +16,8 @@ internal sealed class LogWriter : IDisposable
     private readonly Func<long> commitIndex;
     private readonly ByteWriter body = new(64 * 1024);
     private readonly ByteWriter frame = new(64 * 1024);
+    private readonly FlushMark mark;
+    private GroupConfiguration sealedMembers;
     private ILogFile file;
     private long length;
     private long reserved;
@@ -31,6 +33,8 @@ internal sealed class LogWriter : IDisposable
         State = recovered.Term;
         length = recovered.Length;
         reserved = length;
+        mark = new FlushMark(directory);
+        sealedMembers = Tail.Configuration.Members;
         file = directory.Open(Header.FileName);
     }
 
@@ -157,9 +161,16 @@ internal sealed class LogWriter : IDisposable
         return true;
     }
 
-    /// <summary>One write, one fdatasync.</summary>
+    /// <summary>Appends one frame with one fdatasync. A new member list starts a new segment instead.</summary>
     public void Flush()
     {
+        // A member list must never be dropped as a torn write: under an earlier list, this node could be a quorum by itself.
+        if (!ReferenceEquals(Tail.Configuration.Members, sealedMembers))
+        {
+            ReplaceSegment(Header.SnapshotIndex);
+            return;
+        }
+
         frame.Clear();
         RecordCodec.Frame(frame, length, body.Written);
         file.Write(length, frame.Written);
@@ -171,6 +182,7 @@ internal sealed class LogWriter : IDisposable
         }
 
         file.Flush();
+        mark.Write(Header.Sequence, end);
         length = end;
         body.Clear();
     }
@@ -239,7 +251,11 @@ internal sealed class LogWriter : IDisposable
         return AppendOwn(new LogEntry(term, EntryKind.NoOp, default));
     }
 
-    public void Dispose() => file.Dispose();
+    public void Dispose()
+    {
+        file.Dispose();
+        mark.Dispose();
+    }
 
     private int CountHeld(long startIndex, IReadOnlyList<LogEntry> entries)
     {
@@ -315,11 +331,15 @@ internal sealed class LogWriter : IDisposable
         length = size;
         reserved = size;
         Header = header;
+        sealedMembers = Tail.Configuration.Members;
         body.Clear();
         directory.Delete(old.FileName);
         if (old.SnapshotIndex > 0 && old.SnapshotIndex != snapshotIndex)
         {
             directory.Delete(SnapshotFile.NameOf(old.SnapshotIndex));
         }
+
+        // If the old segment came back after a power loss, it could stand in for a lost new segment.
+        directory.Flush();
     }
 }

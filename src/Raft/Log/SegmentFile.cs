@@ -13,7 +13,7 @@ internal static class SegmentFile
         try
         {
             var content = new ByteWriter(64 * 1024);
-            content.Raw(header.Encode());
+            content.Raw((header with { SealedIndex = tail.LastIndex }).Encode());
             var body = new ByteWriter(64 * 1024);
             for (var index = header.BaseIndex + 1; index <= tail.LastIndex; index++)
             {

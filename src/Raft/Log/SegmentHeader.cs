@@ -28,6 +28,12 @@ internal sealed record SegmentHeader(
 
     private static ReadOnlySpan<byte> Magic => "PRAFTSEG"u8;
 
+    /// <summary>
+    /// The last index with which the segment was created. Those entries were flushed before the file got its name, so no
+    /// crash can tear them. Versions up to 0.4.0 neither write nor read this field.
+    /// </summary>
+    public long? SealedIndex { get; init; }
+
     public string FileName => NameOf(Sequence);
 
     public static string NameOf(long sequence) => $"{Prefix}{sequence:D10}{Suffix}";
@@ -46,6 +52,7 @@ internal sealed record SegmentHeader(
         Term.Write(body);
         body.Int64(ConfigurationIndex);
         body.Block(Configuration.Encoded.Span);
+        if (SealedIndex is { } sealedIndex) body.Int64(sealedIndex);
         var file = new ByteWriter();
         file.Raw(Magic);
         file.Int32(Version);
@@ -87,6 +94,6 @@ internal sealed record SegmentHeader(
             TermState.Read(ref reader),
             reader.Int64(),
             GroupConfiguration.Decode(reader.Block()));
-        return (header, PrefixBytes + length);
+        return (header with { SealedIndex = reader.IsEnd ? null : reader.Int64() }, PrefixBytes + length);
     }
 }
