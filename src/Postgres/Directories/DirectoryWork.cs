@@ -90,6 +90,7 @@ public sealed record DirectoryWork(DirectoryWorkKind Kind, string DataDir, strin
     /// <summary>Writes the mark with the present stamp of the control file. Four fixed lines are followed by optional lines of a key and a value.</summary>
     internal void Write(string stateDirectory)
     {
+        WorkEvidence.Flush(DataDir);
         (string Key, string? Value)[] optional =
         [
             ("ended", HasEnded ? BootId() : null),

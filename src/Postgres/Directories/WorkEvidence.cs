@@ -20,6 +20,19 @@ internal static class WorkEvidence
         ? $"{ControlIdentity(dataDir)} {Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(ControlFile(dataDir))))}"
         : "none";
 
+    /// <summary>
+    /// Flushes the files by which a mark is judged. The tools do not flush them, and a durable mark must not describe a
+    /// state that a power loss undoes. The label comes first, because it explains a change of the control file.
+    /// </summary>
+    internal static void Flush(string dataDir)
+    {
+        foreach (string path in new[] { Path.Combine(dataDir, "backup_label"), ControlFile(dataDir) }.Where(File.Exists))
+        {
+            using (FileStream file = File.OpenRead(path)) DurableFile.Flush(file);
+            DurableFile.FsyncDirectory(Path.GetDirectoryName(path)!);
+        }
+    }
+
     /// <summary>The identity of the control file. PostgreSQL and pg_rewind overwrite that file in place, so they keep its identity.</summary>
     internal static string ControlIdentity(string dataDir) =>
         Libc.TimesOf(ControlFile(dataDir)) is { } file ? string.Create(CultureInfo.InvariantCulture, $"{file.Inode}:{file.Born}") : "none";
@@ -53,11 +66,15 @@ internal static class WorkEvidence
     private static bool HasForeignFiles(DirectoryWork work)
     {
         if (work.Source.StartsWith("basebackup ", StringComparison.Ordinal)) return File.Exists(Path.Combine(work.DataDir, "postmaster.opts"));
-        return work.Source == "initdb" && (long?)(DataDirectory.ReadSystemIdentifier(work.DataDir) >> 32) < work.StartedAt.ToUnixTimeSeconds();
+        // After a power loss, an unflushed control file may consist of zeros.
+        return work.Source == "initdb" && DataDirectory.ReadSystemIdentifier(work.DataDir) is > 0 and var identifier
+            && (long)(identifier >> 32) < work.StartedAt.ToUnixTimeSeconds();
     }
 
+    /// <summary>A power loss can leave the label without content. No usable backup has such a label.</summary>
     private static bool HasRewindLabel(string dataDir) =>
-        DurableFile.ReadOrNull(Path.Combine(dataDir, "backup_label"))?.Split('\n').Contains("BACKUP METHOD: pg_rewind") == true;
+        DurableFile.ReadOrNull(Path.Combine(dataDir, "backup_label")) is { } label
+        && (label.Trim('\0').Length == 0 || label.Split('\n').Contains("BACKUP METHOD: pg_rewind"));
 
     private static string ControlFile(string dataDir) => Path.Combine(dataDir, "global", "pg_control");
 }
