@@ -43,6 +43,7 @@ public static class NodeDecisions
         new("The local primary runs but does not serve clients.", StallDecisions.WhenStalled),
         new("The agent is shutting down.", static view => SyncDecisions.LeaveSetFirst(view, ShutdownDecisions.Shutdown(view))),
         new("An operator requested a restart of the agent.", AgentRestartDecisions.Restart),
+        new("The data directory has a heartbeat of another host or of an earlier boot.", ReadinessDecisions.AwaitOwnership),
         new("The member is manually fenced.", static view => SyncDecisions.LeaveSetFirst(view, OperatorDecisions.Fenced(view))),
         new("A major upgrade keeps PostgreSQL stopped, or the member has the wrong major version.", UpgradeDecisions.Decide),
         new("The member is a synchronous standby, and the primary is down.", PledgeDecisions.Pledge),

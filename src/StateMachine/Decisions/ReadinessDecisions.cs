@@ -60,6 +60,15 @@ public static class ReadinessDecisions
             new EndAgent(true));
     }
 
+    /// <summary>
+    /// Unread data is not lost data. The leader keeps its lease and a standby declines no election, because either may
+    /// have commits that no other member has.
+    /// </summary>
+    internal static Decision? AwaitOwnership(NodeView view) =>
+        view is { Data: UnusableData { IsPending: true } pending, Server: ServerStopped }
+            ? Decision.Wait(NodeRule.DataUnusable, pending.Reason)
+            : null;
+
     internal static Decision? Busy(NodeView view)
     {
         if (view.Observed.Action.Running is not { } action)

@@ -31,6 +31,10 @@ internal static class NodeReport
         MemberReport place = world.Postgres.ListensAsBefore && world.State.Members.GetValueOrDefault(world.Self)?.Report is { Host.Length: > 0 } told
             ? told
             : world.Report;
+        // Until the data can be read, the last report describes it. Another incarnation would mean that it was replaced.
+        MemberReport? earlier = world.Data is UnusableData { IsPending: true }
+            ? world.State.Members.GetValueOrDefault(world.Self)?.Report
+            : null;
         ProblemList urgent = Urgent(world, server, known);
         MemberProblem slots = new(ProblemCodes.Slot, SlotRules.Trouble(world, known.Disks.Data));
         ProblemList lasting = ProblemList.Of(
@@ -45,10 +49,10 @@ internal static class NodeReport
             HasOwnCertificate = world.Report.HasOwnCertificate && world.State.FeatureLevel >= FeatureLevels.TlsLevel,
             Host = place.Host,
             Port = place.Port,
-            Incarnation = data?.Incarnation ?? default,
-            SystemIdentifier = data?.SystemIdentifier ?? 0,
+            Incarnation = data?.Incarnation ?? earlier?.Incarnation ?? default,
+            SystemIdentifier = data?.SystemIdentifier ?? earlier?.SystemIdentifier ?? 0,
             State = StateOf(world, server, known),
-            Role = RoleIn(world.State, world.Self, RoleOf(server, world.Data)),
+            Role = earlier?.Role ?? RoleIn(world.State, world.Self, RoleOf(server, world.Data)),
             // What never gets over a bad record receives, too, and declines elections.
             ReplicationState = known.Replication.Replay.Reason is null ? ReplicationOf(world, server) : "",
             Note = urgent.IsEmpty ? Both(lasting.FirstMessage, slots.Message) : urgent.FirstMessage,
@@ -59,7 +63,7 @@ internal static class NodeReport
             TagsJson = TagsOf(world, known),
             Origin = known.Actions.Origin,
             Flushed = RevertRules.Flushed(world, server),
-            IsReverted = isReverted,
+            IsReverted = earlier?.IsReverted ?? isReverted,
             CannotReachLeader = StallRules.CannotReachLeader(world, probe),
             CannotReachRemote = RemoteOutage.CannotReachRemote(world),
             FeatureLevel = FeatureLevels.SupportedFeatureLevel,
@@ -137,6 +141,7 @@ internal static class NodeReport
             PresentData { ShutDownCleanly: true } => PostgresState.Stopped,
             PresentData when known.Actions.Last is { Succeeded: false, Kind: ActionKind.StartPrimary or ActionKind.StartStandby } => PostgresState.StartFailed,
             UnusableData when world.Upgrade.Stage >= UpgradeStage.Converting => PostgresState.Stopped,
+            UnusableData { IsPending: true } => PostgresState.Starting,
             // In pause people start and stop it as they like, and by which signal is their business.
             PresentData when world.State.Settings.Pause => PostgresState.Stopped,
             // The control file of a fresh copy is that of a running server.

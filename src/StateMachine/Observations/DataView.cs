@@ -12,7 +12,11 @@ public sealed record NoData : DataView;
 
 /// <summary>It cannot be used; nothing in it is touched.</summary>
 /// <param name="Reason">One sentence for the DBA.</param>
-public sealed record UnusableData(string Reason) : DataView;
+public sealed record UnusableData(string Reason) : DataView
+{
+    /// <summary>Whether the data has only not been read yet (<see cref="DirectoryOwnership.IsPending"/>).</summary>
+    public bool IsPending { get; init; }
+}
 
 /// <summary>Work on it was begun and not finished.</summary>
 /// <param name="Work">Which.</param>

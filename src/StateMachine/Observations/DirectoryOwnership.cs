@@ -68,6 +68,9 @@ public sealed record DirectoryOwnership
     /// <summary>Whether this host may write its sign, and begin something with the directory.</summary>
     public bool IsOwn => Owner == DirectoryOwner.Own && Neighbour is null;
 
+    /// <summary>Whether the owner will be known within <see cref="StandstillMs"/>, as after every power loss.</summary>
+    public bool IsPending => Owner == DirectoryOwner.Watched && Neighbour is null;
+
     /// <summary>Why nothing may be begun with the directory; null when it may.</summary>
     public string? Problem => Neighbour ?? Owner switch
     {

@@ -25,6 +25,10 @@ public sealed class RareRuleTests
     public void An_unusable_directory_is_left_alone() => ExpectWait("data.unusable", cluster.View(B, null, new UnusableData("unreadable")));
 
     [Fact]
+    public void After_a_reboot_the_leader_keeps_its_lease_while_it_watches_the_heartbeat() =>
+        ExpectWait("data.unusable", TestCluster.Holding(cluster.View(A, null, new UnusableData("watched") { IsPending = true })));
+
+    [Fact]
     public void In_a_pause_the_leader_keeps_its_lease_while_its_files_are_replaced()
     {
         NodeView Replaced() => TestCluster.Holding(cluster.View(A, null, new UnusableData("no control file")));
