@@ -41,6 +41,7 @@ internal sealed partial class ChaosNode
     {
         SharedMemory.Empty();
         RuntimeDisk.Empty();
+        if (cluster.Options.HasRealReboots) File.WriteAllText(BootIdFile, $"{Guid.NewGuid()}\n");
         return DataDisk.LosePower() & RaftDisk.LosePower();
     }
 

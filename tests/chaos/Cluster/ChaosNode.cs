@@ -10,6 +10,7 @@ namespace Patroni.Raft.ChaosTests.Cluster;
 /// <summary>One node in a network namespace of its own, with disks of its own: agent, guard and PostgreSQL are the processes in that namespace.</summary>
 internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
 {
+    private const string KernelBootId = "/proc/sys/kernel/random/boot_id";
     private readonly ChaosCluster cluster;
     private readonly string netns;
 
@@ -17,12 +18,13 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     {
         this.cluster = cluster;
         Number = number;
-        DataDisk = new(Path.Combine(Directory, "d"), 1024, power: true);
-        RaftDisk = new(Path.Combine(Directory, "r"), 64, power: true);
+        DataDisk = new(Path.Combine(Directory, "d"), 1024, power: cluster.Options.HasRealReboots);
+        RaftDisk = new(Path.Combine(Directory, "r"), 64, power: cluster.Options.HasRealReboots);
         SharedMemory = new(Path.Combine(Directory, "s"), 16, "1777");
         RuntimeDisk = new(Path.Combine(Directory, "v"), 1);
         DataDirectory = Path.Combine(DataDisk.Path, "pgdata");
         RaftDirectory = Path.Combine((cluster.Options.OneDisk ? DataDisk : RaftDisk).Path, "raft");
+        File.WriteAllText(BootIdFile, File.ReadAllText(KernelBootId));
         Prefix = Furnished();
         using Process probe = Process.Start(new ProcessStartInfo("nsenter", cluster.Network.Inside(number, "sleep", "60")))!;
         netns = WaitForNamespace(probe.Id);
@@ -45,6 +47,9 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     /// <summary>Short: a node that is frozen or cut off never answers, and whoever asks all nodes waits for it.</summary>
     protected override int AnswerSeconds => 3;
 
+    /// <summary>What the node's processes see as the boot id.</summary>
+    private string BootIdFile => Path.Combine(Directory, "boot-id");
+
     public override JsonObject Section(IEnumerable<string>? join = null)
     {
         JsonObject section = base.Section(join);
@@ -64,8 +69,9 @@ internal sealed partial class ChaosNode : HarnessNode, IWorkloadNode
     private string[] Furnished() =>
     [
         "nsenter", .. cluster.Network.Inside(Number, "unshare", "--mount", "--propagation", "slave", "sh", "-c",
-            "mount --bind \"$1\" /dev/shm && mount --bind \"$2\" \"$3\" && shift 3 && exec \"$@\"", "sh",
-            SharedMemory.Path, RuntimeDisk.Path, ChaosCluster.RuntimeDirectory, "prlimit", "--nofile=1024:4096",
+            "mount --bind \"$1\" /dev/shm && mount --bind \"$2\" \"$3\" && mount --bind \"$4\" \"$5\" && shift 5 && exec \"$@\"", "sh",
+            SharedMemory.Path, RuntimeDisk.Path, ChaosCluster.RuntimeDirectory, BootIdFile, KernelBootId,
+            "prlimit", "--nofile=1024:4096",
             "setpriv", "--inh-caps=-all,+net_admin,+net_raw", "--ambient-caps=-all,+net_admin,+net_raw", "--no-new-privs",
             "env", $"{(Number % 2 == 1 ? "RUNTIME_DIRECTORY" : "NO_RUNTIME_DIRECTORY")}={ChaosCluster.RuntimeDirectory}"),
     ];

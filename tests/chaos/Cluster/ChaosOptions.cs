@@ -41,6 +41,9 @@ internal sealed record ChaosOptions() : HarnessOptions("chaos", Ttl: 10, LoopWai
     /// <summary>How long clients wait for a statement.</summary>
     public int StatementSeconds { get; init; } = 20;
 
+    /// <summary>Whether a power loss gives a node a new boot id, and, as root, drops the pages that were not flushed.</summary>
+    public bool HasRealReboots { get; init; } = Settings.Has("CHAOS_REBOOTS");
+
     /// <summary>Whether the group begins in failsafe mode.</summary>
     public bool Failsafe { get; init; }
 }

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Patroni.Raft.ChaosTests.Network;
 
 /// <summary>
-/// Asks the program <c>power</c>, which runs as root, for disks whose power can fail. Not there when the tests do not run as root by tests/chaos/run.
+/// Asks the program <c>power</c>, which runs as root, for disks whose power can fail. Not there when the tests do not run as root.
 /// </summary>
 internal static class Power
 {

@@ -12,7 +12,8 @@ internal sealed class NodeNetwork : IDisposable
     public const int RaftPort = 7008;
     private static int networks;
     // Clusters of several tests live side by side.
-    private readonly int number = Interlocked.Increment(ref networks);
+    // The number is one byte of an address, and a sweep creates more clusters than that, one after the other.
+    private readonly int number = ((Interlocked.Increment(ref networks) - 1) % 250) + 1;
     private readonly int nodes;
     private readonly Lock gate = new();
     private readonly HashSet<(int From, int To)> cut = [];

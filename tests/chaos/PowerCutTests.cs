@@ -1,0 +1,60 @@
+using Patroni.Raft.ChaosTests.Cluster;
+using Patroni.Raft.ChaosTests.Network;
+using Patroni.Raft.ChaosTests.PowerCuts;
+using Xunit;
+
+namespace Patroni.Raft.ChaosTests;
+
+/// <summary>Real reboots: unflushed pages are lost, the boot id is new, and the runtime directories are empty.</summary>
+public sealed class PowerCutTests
+{
+    /// <summary>A procedure stands for its seeded cuts. The named cuts are regression tests.</summary>
+    private const string Sample = "init,clone/one/standby/standby.signal:content#1,snapshot";
+
+    [Fact]
+    public async Task Sweep_of_power_cuts_loses_nothing_and_needs_no_repair()
+    {
+        bool isWhole = Settings.Has("CHAOS_SWEEP");
+        Assert.True(Power.Exists || !isWhole, "The sweep needs root and loop devices.");
+        string chosen = isWhole ? Settings.Text("CHAOS_ONLY", string.Join(',', Procedure.All.Select(static one => one.Name))) : Sample;
+        int limit = isWhole ? (int)Settings.Number("CHAOS_CUTS", int.MaxValue) : 1;
+        string earlier = Settings.Has("CHAOS_RESUME") ? await File.ReadAllTextAsync(Settings.Text("CHAOS_RESUME", "")) : "";
+
+        await using var sweeper = new Sweeper(new Report());
+        foreach (string[] name in chosen.Split(',').Select(static name => name.Split('/', 3)))
+        {
+            Procedure procedure = Assert.Single(Procedure.All, one => one.Name == name[0]);
+            if (name is [_, var nodes, var write])
+            {
+                if (await sweeper.RunAsync(procedure, new(write, nodes == "all")) is { WasCut: false })
+                    sweeper.Failures.Add($"{procedure.Name} has no write {write}");
+                continue;
+            }
+            IEnumerable<PowerCut> open = (await sweeper.FindCutsAsync(procedure, Settings.Text("CHAOS_SEED", "1")))
+                .Where(cut => !earlier.Contains($"passed {procedure.Name}/{cut} ", StringComparison.Ordinal));
+            foreach (PowerCut cut in open.Take(limit)) await sweeper.RunAsync(procedure, cut);
+        }
+        Assert.True(sweeper.Failures.Count == 0, string.Join('\n', sweeper.Failures));
+    }
+
+    [Fact]
+    public Task Primary_that_boots_last_keeps_the_commits_that_its_standbys_lack() =>
+        ChaosCluster.RunAsync(new() { Synchronous = false, HasRealReboots = true, Ttl = 60 }, static async cluster =>
+        {
+            ChaosNode primary = await cluster.PrimaryAsync();
+            ChaosNode[] standbys = [.. cluster.Nodes.Where(node => node != primary)];
+            string epoch = await primary.EpochAsync();
+            foreach (ChaosNode standby in standbys) standby.KillAll();
+            await primary.SqlAsync("CREATE TABLE unreplicated AS SELECT generate_series(1, 40)");
+            primary.KillAll();
+            foreach (ChaosNode node in cluster.Nodes) node.LosePower();
+
+            foreach (ChaosNode standby in standbys) standby.Start();
+            await cluster.RaftLeaderAsync();
+            await cluster.WholeAsync();
+
+            Assert.Equal(primary.Name, (await cluster.PrimaryAsync()).Name);
+            Assert.Equal(epoch, await primary.EpochAsync());
+            Assert.Equal(40, await primary.SqlAsync<long>("SELECT count(*) FROM unreplicated"));
+        });
+}
