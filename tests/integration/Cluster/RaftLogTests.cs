@@ -14,8 +14,10 @@ public sealed class RaftLogTests(SharedCluster shared)
         // Half of a record that was never acknowledged: a frame that promises more than follows.
         await using (FileStream file = new(segment, FileMode.Open))
         {
-            // Behind the records are zeros.
-            file.Position = (await File.ReadAllBytesAsync(segment)).AsSpan().TrimEnd((byte)0).Length;
+            // The last frame may end in zeros, so its header of 20 bytes must tell where it ends.
+            byte[] bytes = await File.ReadAllBytesAsync(segment);
+            int frame = bytes.AsSpan().LastIndexOf("RFr1"u8);
+            file.Position = frame + 20 + BitConverter.ToInt32(bytes, frame + 4);
             file.Write([0x40, 0, 0, 0, 1, 2, 3, 4, 5]);
         }
         node.Start();
