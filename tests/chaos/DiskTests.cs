@@ -116,10 +116,16 @@ public sealed class DiskTests(DiskCluster shared) : IClassFixture<DiskCluster>
         primary.DataDisk.Fill(leaveMegabytes: 24);
         // It may have been given up while that was written, for what it kept by then: the rule is what holds, not how much is left.
         long Left() => new DriveInfo(primary.DataDisk.Path).AvailableFreeSpace;
+        await Wait.UntilAsync("the slot of the feed that ended to be dropped", async () =>
+        {
+            long before = Left();
+            if (await primary.SqlAsync<long>($"SELECT count(*) FROM pg_replication_slots WHERE slot_name = '{SlotConsumers.Ended}'") == 0) return true;
+            // The agent also frees other WAL. That space is taken again, but none that the drop may have freed since the query.
+            if (before > 32L << 20) primary.DataDisk.Fill(leaveMegabytes: 24 + (int)(Math.Max(0, Left() - before) >> 20));
+            return false;
+        });
         await Wait.UntilAsync("the slot to be given up", async () =>
             await primary.SqlAsync<long>(restart) > from && await primary.SqlAsync<long>(kept) / SlotRules.KeptTimesFree <= Left());
-        await Wait.UntilAsync("the slot of the feed that ended to be dropped",
-            async () => await primary.SqlAsync<long>($"SELECT count(*) FROM pg_replication_slots WHERE slot_name = '{SlotConsumers.Ended}'") == 0);
         await Wait.UntilAsync("the disk not to be full", () => Left() > 24L << 20);
         await consumers.HaveEverythingAsync();
         Assert.Equal(epoch, await primary.EpochAsync());
