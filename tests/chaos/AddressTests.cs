@@ -11,7 +11,7 @@ namespace Patroni.Raft.ChaosTests;
 /// The addresses that follow the primary (<c>vip</c>), through every way in which they move or must not. CHAOS_FAULTS (4) says through how many faults,
 /// CHAOS_SEED (1) in which order; with CHAOS_FAST=1 a failover does not wait for the lease. Every other test here looks at them too.
 /// </summary>
-[Collection(nameof(FaultCluster))]
+[Collection(nameof(FaultCollection))]
 public sealed class AddressTests(FaultCluster shared)
 {
     /// <summary>Null stands for a switchover. The first ones are what the short form has.</summary>

@@ -8,7 +8,7 @@ using Xunit;
 namespace Patroni.Raft.ChaosTests;
 
 /// <summary>A firewall blocks one port of one node, and stays in place until the clients commit again. It joins the collection to keep the load low.</summary>
-[Collection(nameof(FaultCluster))]
+[Collection("one cluster at a time")]
 public sealed class BlockedPortTests
 {
     private const int PostgresPort = 5432;

@@ -49,14 +49,14 @@ public sealed class FaultCluster : IAsyncLifetime
     }
 }
 
-/// <summary>Classes that share the cluster, one after the other.</summary>
-[CollectionDefinition(nameof(FaultCluster))]
+/// <summary>The lease of 4 s leaves no room for the load of other clusters, so these tests run alone.</summary>
+[CollectionDefinition(nameof(FaultCollection), DisableParallelization = true)]
 public sealed class FaultCollection : ICollectionFixture<FaultCluster>;
 
 /// <summary>
 /// Each fault that is more than a signal or a cut: it is seen to happen, nothing is lost, no two primaries; and what must not harm a primary does not.
 /// </summary>
-[Collection(nameof(FaultCluster))]
+[Collection(nameof(FaultCollection))]
 public sealed class FaultTests(FaultCluster shared)
 {
     private static readonly TimeSpan Ttl = FaultCluster.Ttl;

@@ -13,7 +13,7 @@ namespace Patroni.Raft.ChaosTests;
 /// Commits resume while a fault is still in place, and a load that resembles a fault causes no failover. With
 /// CHAOS_LIVENESS=1 the tests run for CHAOS_MINUTES. The short forms join the collection to keep the load low.
 /// </summary>
-[Collection(nameof(FaultCluster))]
+[Collection("one cluster at a time")]
 public sealed class LivenessTests
 {
     private static readonly bool IsLong = Settings.Has("CHAOS_LIVENESS");

@@ -7,7 +7,7 @@ using Xunit;
 namespace Patroni.Raft.ChaosTests;
 
 /// <summary>A leader is cut off, and the partition stays in place while the result is checked. It joins the collection to keep the load low.</summary>
-[Collection(nameof(FaultCluster))]
+[Collection("one cluster at a time")]
 public sealed class PartitionTests
 {
     [Fact]

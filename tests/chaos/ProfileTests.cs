@@ -12,7 +12,7 @@ namespace Patroni.Raft.ChaosTests;
 /// The production profile passes its oracle. CHAOS_PROFILE selects a run of CHAOS_MINUTES. The short run joins the
 /// collection to keep the load low.
 /// </summary>
-[Collection(nameof(FaultCluster))]
+[Collection("one cluster at a time")]
 public sealed class ProfileTests
 {
     private static readonly string Mode = Settings.Text("CHAOS_PROFILE", "short");
