@@ -250,7 +250,7 @@ internal sealed class PgModel(World world, SimHost host)
         StandbySignal = !asPrimary;
         Upstream = asPrimary ? null : upstream;
         bool crashed = Control is ControlState.InProduction;
-        if (Wal.Incomplete is not null) (received, Wal) = (Wal with { Length = Wal.LengthAt(WalEnd.Lsn) }, Wal.Whole);
+        DropIncompleteRecord();
         Enter(Processes.Starting);
         Life++;
         Sync.Start();
@@ -345,6 +345,18 @@ internal sealed class PgModel(World world, SimHost host)
 
     private bool From(NodeName name, long atMost) =>
         name == RemotePrimary.Name ? world.Remote!.Serve(host, atMost) : world.Stream(host, world.NodeOf(name), atMost);
+
+    /// <summary>Recovery gives up an incomplete record at which the upstream's history forks. UnsentWalTests shows this on PostgreSQL.</summary>
+    public void LearnHistory(Wal upstream)
+    {
+        if (Wal.Incomplete is not null && Replayed == Wal.Whole.Length && upstream.Branch.History.Contains(new(Wal.Timeline, Wal.Whole.End)))
+            DropIncompleteRecord();
+    }
+
+    private void DropIncompleteRecord()
+    {
+        if (Wal.Incomplete is not null) (received, Wal) = (Wal with { Length = Wal.LengthAt(WalEnd.Lsn) }, Wal.Whole);
+    }
 
     /// <summary>Takes WAL from upstream; the caller checked that it is served.</summary>
     public void Receive(Wal upstream, long atMost) =>

@@ -275,7 +275,9 @@ internal sealed class World
         bool drains = Options.Plot is Plot.Operations or Plot.Upgrades or Plot.Archives or Plot.Slowness or Plot.Sites
             && upstream.Pg is { State: Processes.Stopping, WasWritable: true } && standby.Pg.IsStreaming;
         if (upstream.Pg.State is not (Processes.Primary or Processes.Standby) && !drains) return false;
-        if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier || !standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
+        if (upstream.Pg.SystemIdentifier != standby.Pg.SystemIdentifier) return false;
+        standby.Pg.LearnHistory(upstream.Pg.Wal);
+        if (!standby.Pg.Wal.CanStreamFrom(upstream.Pg.Wal)) return false;
         if (Options.Plot is Plot.Feeds or Plot.Slots && !upstream.Pg.Slots.HasSlotOf(standby)) return false;
         Oracle.CheckStreams(standby, upstream);
         if (upstream.Pg.Stall != StallFault.SendersStopped) standby.Pg.Receive(upstream.Pg.Wal, atMost);
