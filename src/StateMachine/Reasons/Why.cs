@@ -59,6 +59,7 @@ internal static class Why
         "its logical replication slots are not ready for a failover, and the winner's slots are");
     public static readonly Plain ReplayBehind = new("election.behind-replay", "it has more WAL left to replay than the winner");
     public static readonly Plain NoCarrier = new("election.behind-carrier", "its interface for the virtual IP has no carrier");
+    public static readonly Plain LessReady = new("election.behind-rehearsal", "its rehearsals have worse results than the winner's");
     // An older command line recognizes this reason by its sentence.
     public static readonly Plain OtherSite = new("election.behind-site", "it is not in the former primary's site, and the winner is");
     public static readonly With<int, int> PriorityBelowWinner = new("election.behind-priority", "failover_priority {0} is below the winner's {1}");

@@ -17,6 +17,8 @@ public static class ProblemCodes
     public const string ArchiveGap = "archive.gap";
     /// <summary><c>archive_command</c> fails or hangs.</summary>
     public const string Archiving = "archive.failing";
+    /// <summary><c>bootstrap.dcs</c> was edited after the bootstrap, which has no effect.</summary>
+    public const string BootstrapEdited = "config.bootstrap-edited";
     /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
     public const string Certificate = "certificate.trouble";
     /// <summary>The member's glibc or ICU has another version than the indexes were built with.</summary>
@@ -33,10 +35,16 @@ public static class ProblemCodes
     public const string DiskLow = "disk.low";
     /// <summary>The node waits for its Raft group to form, or to be added to it.</summary>
     public const string GroupWait = "raft.waiting";
+    /// <summary>A tablespace is inside the data directory, so clones and backups fail.</summary>
+    public const string InnerTablespace = "data.inner-tablespace";
+    /// <summary>A background job of the agent fails repeatedly.</summary>
+    public const string JobFailed = "agent.job-failed";
     /// <summary>The lease file cannot be written.</summary>
     public const string LeaseFile = "lease.unwritable";
     /// <summary>The leader has stopped renewing its lease. The node that is asked adds this problem.</summary>
     public const string LeaseOverdue = "lease.overdue";
+    /// <summary>Every new login to the running PostgreSQL ends in an internal error or a system error.</summary>
+    public const string LoginsFail = "postgres.logins-fail";
     /// <summary>The agent's marker files in the data directory cannot be read.</summary>
     public const string Marks = "data.marks-unreadable";
     /// <summary>PostgreSQL has no guard process.</summary>
@@ -55,20 +63,30 @@ public static class ProblemCodes
     public const string ReplicationCapacity = "replication.capacity";
     /// <summary>The <c>replicatefrom</c> tags form a cycle.</summary>
     public const string ReplicationCycle = "replication.cycle";
+    /// <summary>A possible primary rejects the replication login of this member.</summary>
+    public const string ReplicationLogin = "replication.login";
     /// <summary>The upstream refuses the replication connection.</summary>
     public const string ReplicationRefused = "replication.refused";
     /// <summary>The replica cannot use its slot on the upstream.</summary>
     public const string ReplicationSlot = "replication.slot";
     /// <summary>The data has less WAL than it had before.</summary>
     public const string Reverted = "data.reverted";
+    /// <summary>The member cannot use the backup repository.</summary>
+    public const string Repository = "archive.repository";
+    /// <summary>pg_rewind is missing, or a possible primary rejects the rewind user of this member.</summary>
+    public const string RewindUnusable = "rewind.unusable";
     /// <summary>A slot fills the disk, or a logical slot cannot be kept.</summary>
     public const string Slot = "slot.trouble";
     /// <summary>Slots cannot be created, advanced or dropped on this node.</summary>
     public const string SlotMaintenance = "slot.maintenance-failed";
     /// <summary>The primary runs but does not serve clients.</summary>
     public const string Stalled = "primary.stalled";
+    /// <summary>A file that the next start of PostgreSQL needs is missing or unreadable.</summary>
+    public const string StartFiles = "postgres.start-files";
     /// <summary>The primary has been starting or in crash recovery for a long time.</summary>
     public const string Starting = "primary.starting";
+    /// <summary>A subscription commits without waiting for the synchronous standbys.</summary>
+    public const string Subscription = "sync.subscription";
     /// <summary>The primary cannot apply a new <c>synchronous_standby_names</c>.</summary>
     public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>
