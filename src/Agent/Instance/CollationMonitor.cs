@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Postgres.Inventory;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -9,31 +10,28 @@ internal sealed class CollationMonitor(LocalInstance instance, CancellationToken
 {
     private const long SettleMs = 1_000, ShortIntervalMs = 5_000, LongIntervalMs = 60_000;
     private readonly CollationScanner scanner = new();
-    private Task<CollationFacts?>? round;
+    private readonly BackgroundJob<CollationFacts?> job = instance.Jobs.Create<CollationFacts?>("the collation check");
     private CollationFacts? latest;
     private DateTimeOffset serverStart;
-    private long dueMs;
 
     /// <summary>Starts a round if one is due. Returns the latest result, or null before the first one.</summary>
-    public CollationFacts? Look(Observation seen, ClusterState state, bool isBusy, long nowMs)
+    public CollationFacts? Look(Observation seen, ClusterState state, bool isBusy)
     {
-        if (round is { IsCompleted: false }) return latest;
-        if (round is not null)
-        {
-            CollationFacts? found = round.IsCompletedSuccessfully ? round.Result : null;
-            (latest, round) = (found ?? latest, null);
-            dueMs = nowMs + (scanner.IsComplete ? LongIntervalMs : ShortIntervalMs);
-        }
-        // While any member has a mismatch, an operator may refresh the recorded versions, which affects all members.
-        if (state.Members.Keys.Any(name => CollationRules.HasMismatch(state, name))) dueMs = Math.Min(dueMs, nowMs + ShortIntervalMs);
+        // The scanner is not thread-safe.
+        if (job.IsRunning) return latest;
+        latest = job.Last?.Value ?? latest;
         if (seen.Status is not { } status) return latest;
         if (status.PostmasterStartTime != serverStart)
         {
-            (serverStart, dueMs) = (status.PostmasterStartTime, nowMs + SettleMs);
+            serverStart = status.PostmasterStartTime;
+            job.Reset();
             scanner.Restart();
         }
-        if (nowMs >= dueMs && !isBusy && state.Leadership is Led)
-            round = Task.Run(() => scanner.ScanAsync(instance.Settings, status.ServerVersion / 10_000, ending), ending);
+        // While any member has a mismatch, an operator may refresh the recorded versions, which affects all members.
+        bool isSettled = scanner.IsComplete && !state.Members.Keys.Any(name => CollationRules.HasMismatch(state, name));
+        long pauseMs = job.Last is null ? SettleMs : isSettled ? LongIntervalMs : ShortIntervalMs;
+        if (!isBusy && state.Leadership is Led)
+            job.Start(pauseMs, cancellation => scanner.ScanAsync(instance.Settings, status.MajorVersion, cancellation), ending);
         return latest;
     }
 }

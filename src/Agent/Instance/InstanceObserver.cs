@@ -93,7 +93,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
                     seen = seen with { ProgramVersion = (await ServerBinaries.MajorVersionAsync(instance.Settings, cancellation)).Version ?? 0 };
                 directory.KeepMark();
                 publish(Marked(seen));
-                if (seen.Server is not (ServerStopped or ServerRemnants)) passFile.Look(cancellation);
+                passFile.Look(seen.Server, IsActionRunning(), cancellation);
                 failures = 0;
             }
             catch (Exception error) when (PassingFailure.Is(error))
@@ -361,11 +361,11 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     }
 
     private StreamProblem Probe(InstanceStatus status) =>
-        upstream.Look((status.PostmasterStartTime, status.PrimaryConninfo, status.ReplayLsn), BootClock.NowMs,
+        upstream.Look((status.PostmasterStartTime, status.PrimaryConninfo, status.ReplayLsn),
             status.RecoveryRetries ? limit => UpstreamProbe.RunAsync(instance.Settings, status, limit) : null);
 
     private const long LogIntervalMs = 5_000;
-    private readonly UpstreamMonitor upstream = new();
+    private readonly UpstreamMonitor upstream = new(instance.Jobs);
     private (StreamProblem Found, long AtMs) logRead = (StreamProblem.None, -LogIntervalMs);
 
     private void WatchExit(Postmaster postmaster)

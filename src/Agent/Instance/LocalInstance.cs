@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Guard.Client;
+using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Configuration;
@@ -31,6 +33,7 @@ public sealed class LocalInstance : IAsyncDisposable
         Controller = guard.CreateController(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
             loggers.CreateLogger<InstanceController>());
         parts = Make(settings);
+        Jobs = new(static () => BootClock.NowMs, static () => { }, loggers.CreateLogger<BackgroundJobs>());
     }
 
     /// <summary>Launches, promotes, stops and kills.</summary>
@@ -38,6 +41,9 @@ public sealed class LocalInstance : IAsyncDisposable
 
     /// <summary>Whether the agent must not write to the data directory, because an operator may be restoring it.</summary>
     public Func<bool> IsLeftToOperator { get; init; } = static () => false;
+
+    /// <summary>Creates the background jobs for this instance. Without an HA loop, their errors are only logged.</summary>
+    public BackgroundJobs Jobs { get; init; }
 
     /// <summary>Watches recovery without SQL.</summary>
     public RecoveryMonitor Recovery { get; } = new();

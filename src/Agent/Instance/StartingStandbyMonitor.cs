@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
@@ -15,10 +16,8 @@ namespace Patroni.Raft.Agent.Instance;
 internal sealed class StartingStandbyMonitor(LocalInstance instance)
 {
     private const long PatienceMs = 5_000, IntervalMs = 1_000;
-    private readonly UpstreamMonitor upstream = new();
-    private Task<string>? reading;
-    private long readAtMs;
-    private MemberProblem? found;
+    private readonly UpstreamMonitor upstream = new(instance.Jobs);
+    private readonly BackgroundJob<StreamProblem> log = instance.Jobs.Create<StreamProblem>("reading the PostgreSQL log");
 
     /// <summary>The problem, or null. Called by the HA loop alone.</summary>
     /// <param name="seen">The latest observation.</param>
@@ -28,21 +27,22 @@ internal sealed class StartingStandbyMonitor(LocalInstance instance)
     {
         if (seen.Server is not ServerStarting { IsStopping: false } starting || nowMs - starting.SinceMs < PatienceMs)
         {
-            reading = null;
-            return found = null;
+            log.Reset();
+            return null;
         }
-        if (reading is { IsCompleted: true } done)
-        {
-            // Refused connections can push the last attempt to stream out of the part that is read.
-            if (done.IsCompletedSuccessfully && ReplicationLog.HasAttempt(done.Result)) found = Describe(StreamProblem.InLog(done.Result), source);
-            reading = null;
-        }
-        if (reading is null && nowMs - readAtMs >= IntervalMs) (reading, readAtMs) = (Task.Run(instance.Controller.ReadLog), nowMs);
-        return found ?? Probe(starting.SinceMs, source, nowMs);
+        log.Start(log.Last is null ? 0 : IntervalMs, _ => Task.FromResult(ReadLog()), CancellationToken.None);
+        return Describe(log.Last?.Value ?? StreamProblem.None, source) ?? Probe(starting.SinceMs, source);
     }
 
-    private MemberProblem? Probe(long sinceMs, NodeName? source, long nowMs) => instance.Controller.Current is { } postmaster
-        ? Describe(upstream.Look(sinceMs, nowMs, limit => UpstreamProbe.RunAsync(instance.Settings, postmaster, limit)), source)
+    /// <summary>Refused connections can push the last attempt to stream out of the part that is read.</summary>
+    private StreamProblem ReadLog()
+    {
+        string text = instance.Controller.ReadLog();
+        return ReplicationLog.HasAttempt(text) ? StreamProblem.InLog(text) : log.Last?.Value ?? StreamProblem.None;
+    }
+
+    private MemberProblem? Probe(long sinceMs, NodeName? source) => instance.Controller.Current is { } postmaster
+        ? Describe(upstream.Look(sinceMs, limit => UpstreamProbe.RunAsync(instance.Settings, postmaster, limit)), source)
         : null;
 
     /// <summary>The problem of a standby whose upstream refuses the connection.</summary>

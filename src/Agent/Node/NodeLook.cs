@@ -121,7 +121,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 LookedMs = seen.BeganMs,
                 PortProbe = parts.Ports.Latest,
                 Sender = seen.Sender,
-                Collations = collations.Look(seen, state, isBusy: underWay is not null || isOutdated, now),
+                Collations = collations.Look(seen, state, isBusy: underWay is not null || isOutdated),
                 RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
             },
             Bootstrap = new()
@@ -217,7 +217,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.ReinitFailed, parts.Requests.Tracker.CloneProblem(BootClock.NowMs)),
         new(ProblemCodes.Certificate, voter.Certificates.Trouble),
         new(ProblemCodes.VotePending, voter.Votes.Problem),
-        ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self));
+        ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self),
+        voter.Jobs.Problem);
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
         && status.Port == postgres.Port && status.ListenAddresses.Split(',', StringSplitOptions.TrimEntries).SequenceEqual(postgres.ListenHosts);

@@ -36,7 +36,12 @@ internal sealed class NodeParts : IAsyncDisposable
         PostgresSettings settings = ConfigurationKeeper.LastKnown(files.Current);
         Guard = new(settings.DataDir, guardCommand, loggers.CreateLogger(GuardKeeper.LoggerName));
         Watchdog = new(() => files.Current.Watchdog, loggers.CreateLogger<WatchdogKeeper>());
-        Instance = new(settings, Guard, loggers) { Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host), IsLeftToOperator = IsStoppedInPause };
+        Instance = new(settings, Guard, loggers)
+        {
+            Volumes = new(files.Current.Raft.DataDirectory, MountTable.Host),
+            IsLeftToOperator = IsStoppedInPause,
+            Jobs = voter.Jobs,
+        };
         Alone = new(Guard.Files);
         Owner = new(() => Instance.Settings.DataDir, voter.Self, LookAgain, loggers.CreateLogger<OwnerKeeper>())
         { Alone = Alone.Take, IsReadOnly = IsStoppedInPause };
@@ -70,7 +75,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Slots = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { Done = duty => TellSlot(duty.Name, duty.Fate) };
         Feeds = new(Instance, loggers.CreateLogger<SlotMaintenance>()) { KeepsFeeds = true };
         Awaited = new(Instance, loggers.CreateLogger<AwaitedKeeper>());
-        Horizons = new(Instance, wake, loggers.CreateLogger<HorizonWatch>());
+        Horizons = new(Instance, loggers.CreateLogger<HorizonWatch>(), Ending);
         Names = new(Instance, NamesAreSet, loggers.CreateLogger<NamesKeeper>());
         Poolers = new(files, voter.Cluster, Instance, wake, Ending, loggers.CreateLogger<PoolerKeeper>());
         Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());

@@ -2,6 +2,7 @@ using System.Reflection;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
@@ -25,6 +26,7 @@ internal sealed class Voter : IDisposable
         Self = configuration.Current.Name;
         Address = RaftAddress.Format(raft.SelfEndPoint);
         Ending = ending.Token;
+        Jobs = new(static () => BootClock.NowMs, Mailbox.Wake, loggers.CreateLogger<BackgroundJobs>());
         Proposer = new(raft, loggers.CreateLogger<Proposer>());
         Certificates = CertificateWatch.Of(configuration, raft, loggers);
         string raftDirectory = configuration.Current.Raft.DataDirectory;
@@ -53,6 +55,7 @@ internal sealed class Voter : IDisposable
     public ReplicatedCluster Cluster { get; }
     public RaftNode Raft { get; }
     public Proposer Proposer { get; }
+    public BackgroundJobs Jobs { get; }
     public VoteManager Votes { get; }
 
     public LinkManager Links { get; }
