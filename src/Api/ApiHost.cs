@@ -13,6 +13,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Endpoints;
 using Patroni.Raft.Api.Hosting;
@@ -179,7 +180,9 @@ public sealed class ApiHost : IAsyncDisposable
         builder.WebHost.UseKestrelCore();
         builder.WebHost.UseKestrelHttpsConfiguration();
         // The last one that is registered is asked first.
-        if (shared is not null) builder.Services.AddSingleton<IConnectionListenerFactory>(shared);
+        builder.Services.AddSingleton<IConnectionListenerFactory>(services => new PacedListeners(
+            (IConnectionListenerFactory?)shared ?? new SocketTransportFactory(
+                services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>())));
         if (options.RequestQueueSize is { } queue) builder.Services.Configure<SocketTransportOptions>(transport => transport.Backlog = queue);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
@@ -190,6 +193,7 @@ public sealed class ApiHost : IAsyncDisposable
                 {
                     // Before TLS: a handshake that never ends is a connection too.
                     listen.Use(gate.Around);
+                    listen.Use(PacedListeners.Around);
                     if (shared is not null) listen.Use(shared.Around);
                     Protect(listen, certificates);
                     if (certificates is null && options.ManagedTls is { } managed) OptionalTls.Use(listen, managed, options.Connections.Silence);
