@@ -58,8 +58,9 @@ internal sealed class InstanceFence : IDisposable
             // All of it is silenced before the machine is searched for strays: how many other processes there are must not matter.
             found = true;
             // Among thousands of busy backends, the postmaster waits seconds for the processor time to stop. With the
-            // signal pending, it can only finish its current system call, so a second pass finds at most one more child.
-            if (!KillChildren(head) || !IsStopped(head) || !KillChildren(head)) hidden = true;
+            // signal pending, it can only finish its current system call, which may be a fork. SIGKILL aborts that fork.
+            // A child that was born just before is still in the data directory, where the search below finds it.
+            if (!KillChildren(head) || (IsStopped(head) && !KillChildren(head))) hidden = true;
             else if (postmaster!.Watch.Signal(Libc.SigKill) == 0 && killed.Add(head)) Killed++;
         }
         if (orphansOf != 0) found |= KillOrphans(orphansOf, head);

@@ -86,14 +86,13 @@ public sealed class InstanceFenceTests : IDisposable
     }
 
     [Fact]
-    public void Children_are_killed_before_the_postmaster_is_seen_to_stop()
+    public void Postmaster_that_is_not_seen_to_stop_is_killed_with_its_children_and_forks_no_more()
     {
         (Postmaster postmaster, int inside, int away) = Start();
         table.StatError = table.NextError = EIO;
         Assert.False(fence.Strike(postmaster, 0));
-        Assert.True(fence.Killed >= 2, $"{fence.Killed}");
-        Dead(inside, away);
-        Assert.True(Lives(postmaster.Pid));
+        Assert.True(fence.Killed >= 3, $"{fence.Killed}");
+        Dead(inside, away, postmaster.Pid);
     }
 
     /// <summary>What was killed stays a child of the stopped postmaster, which cannot reap it.</summary>
