@@ -151,6 +151,10 @@ public sealed record PostgresSettings
         };
     }
 
+    /// <summary>The <c>restore_command</c> that the agent writes for a standby. Null leaves it to the operator's own files.</summary>
+    public string? ConfiguredRestoreCommand => RecoveryConf.GetValueOrDefault("restore_command")
+        ?? AsReplica.Parameters.GetValueOrDefault("restore_command") ?? Parameters.GetValueOrDefault("restore_command");
+
     /// <summary>Whether a method works without anybody to copy from.</summary>
     public bool RestoresWithoutLeader => CreateReplicaMethods.Any(static method => method is { NoLeader: true, IsBaseBackup: false });
 

@@ -29,6 +29,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
     private readonly DirectoryObserver directory = new(instance, self, owner);
     private readonly DirectoryMarks marks = new(self);
     private readonly ArchiveMonitor archive = new();
+    private readonly RestoreCommandMonitor restoreCommand = new();
     private readonly ReplayTimelineTracker replayTimeline = new();
     private long startingSinceMs;
     private long unresponsiveSinceMs;
@@ -121,6 +122,7 @@ public sealed partial class InstanceObserver(LocalInstance instance, NodeName se
         {
             IsManaged = directory.IsManaged,
             AreMarksKnown = areKnown,
+            HasRestoreCommand = seen.Data is PresentData && restoreCommand.Look(instance.Settings, seen.ActionNumber),
             Discarded = Discarded.Look(seen.ActionNumber),
             Promotion = marks.Promotion,
             FollowMark = marks.FollowMark,

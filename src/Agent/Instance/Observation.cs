@@ -32,6 +32,9 @@ public sealed record Observation(
     /// <summary>Why a standby that does not stream is not let in by whom it follows, in PostgreSQL's words; empty when nothing of the kind is known.</summary>
     public string TurnedAway { get; init; } = "";
 
+    /// <summary>Whether any configuration file gives a standby a <c>restore_command</c>.</summary>
+    public bool HasRestoreCommand { get; init; }
+
     /// <summary>Without usable data: the major version of the programs, or 0.</summary>
     public int ProgramVersion { get; init; }
 
