@@ -28,11 +28,14 @@ public static class ConfigurationLockout
             if (SettingReader.Texts(before.Settings.Postgresql.Document[key]) is { } old && old.SequenceEqual(list)) continue;
             // The list itself, also when a file of this node takes precedence over it here: other nodes have none.
             var settings = AgentSettings.ForPostgres(node, after) with { PgHba = [.. list], AsPrimary = RoleSettings.None, AsReplica = RoleSettings.None };
+            if (node.RestApi.RequiresTls) settings = ManagedTls.RejectPlainLogins(settings);
             string? reason = HbaLockout.WhyLockedOut(settings, version)
                 // Replicas stream from a replica only where they are told to.
                 ?? (dataNodes > 1 && key != "pg_hba_replica" ? HbaLockout.WhyNoReplication(settings) : null)
                 ?? (dataNodes > 1 && key is "pg_hba" or "pg_hba_primary" && after.CopiesLogicalSlots ? HbaLockout.WhyNoCopies(settings, version) : null);
             string? named = reason?.Replace("postgresql.pg_hba", "postgresql." + key, StringComparison.Ordinal);
+            if (named is not null && node.RestApi.RequiresTls && list.Any(static line => line.Contains("hostnossl", StringComparison.Ordinal)))
+                named += ". The cluster requires TLS, so hostnossl lines admit no client. Change them to host";
             if (named is not null) return $"{named}; the configuration is left as it is";
         }
         foreach (string key in new[] { "pg_ident", "pg_ident_primary", "pg_ident_replica", "pg_ident_standby_leader" })

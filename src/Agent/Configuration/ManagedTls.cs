@@ -12,7 +12,7 @@ namespace Patroni.Raft.Agent.Configuration;
 /// <param name="IsRotating">Whether a replacement of the CA is unfinished.</param>
 public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, bool IsRotating)
 {
-    /// <summary>Whether ALTER SYSTEM on this node, or any setting of another member, replaces the managed certificate.</summary>
+    /// <summary>Whether ALTER SYSTEM on this node, a temporary CA, or any setting of another member replaces the managed certificate.</summary>
     public bool IsAltered { get; init; }
 
     /// <summary>The certificate that the operator has chosen in PostgreSQL's configuration files.</summary>
@@ -23,7 +23,7 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
 
     /// <summary>The effect of a state.</summary>
     public static ManagedTls? Of(TlsDirectory files, TlsState? state) =>
-        state is null ? null : new(files, state.Mode, state.Roots(), state.ContinueRotation() is not null);
+        state is null ? null : new(files, state.Mode, state.Roots(), state.ContinueRotation() is not null) { IsAltered = state.IsTemporary() };
 
     /// <summary>Whether the operator's configuration decides about the certificate of PostgreSQL.</summary>
     public static bool IsOverridden(PostgresSettings settings) =>
@@ -54,7 +54,7 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
         Credentials Secure(Credentials user) =>
             user.Options.ContainsKey("sslmode") || user.Options.ContainsKey("sslrootcert") ? user : user with { Options = user.Options.SetItems(login) };
 
-        return settings with
+        return (Mode == TlsMode.Required ? RejectPlainLogins(settings) : settings) with
         {
             HasManagedCertificate = !isOwn,
             Parameters = hasParameters ? settings.Parameters.SetItem("ssl", settings.Parameters.GetValueOrDefault("ssl", "on"))
@@ -62,16 +62,20 @@ public sealed record ManagedTls(TlsDirectory Files, TlsMode Mode, string Roots, 
             Replication = Secure(settings.Replication),
             RemoteReplication = isStandbyCluster ? Secure(settings.Replication) : settings.Replication,
             RewindCredentials = Secure(settings.RewindCredentials),
-            PgHba = Guard(settings.PgHba),
-            AsPrimary = Guard(settings.AsPrimary),
-            AsReplica = Guard(settings.AsReplica),
-            AsStandbyLeader = settings.AsStandbyLeader is { } leading ? Guard(leading) : null,
         };
     }
 
-    private RoleSettings Guard(RoleSettings role) => role.PgHba.IsEmpty ? role : role with { PgHba = Guard(role.PgHba) };
+    /// <summary>The settings with two first <c>pg_hba</c> rules that reject TCP logins without TLS.</summary>
+    internal static PostgresSettings RejectPlainLogins(PostgresSettings settings) => settings with
+    {
+        PgHba = Guard(settings.PgHba),
+        AsPrimary = Guard(settings.AsPrimary),
+        AsReplica = Guard(settings.AsReplica),
+        AsStandbyLeader = settings.AsStandbyLeader is { } leading ? Guard(leading) : null,
+    };
 
-    private ImmutableArray<string> Guard(ImmutableArray<string> rules) => Mode != TlsMode.Required || rules.IsEmpty
-        ? rules
-        : ["hostnossl all all all reject", "hostnossl replication all all reject", .. rules];
+    private static RoleSettings Guard(RoleSettings role) => role.PgHba.IsEmpty ? role : role with { PgHba = Guard(role.PgHba) };
+
+    private static ImmutableArray<string> Guard(ImmutableArray<string> rules) =>
+        rules.IsEmpty ? rules : ["hostnossl all all all reject", "hostnossl replication all all reject", .. rules];
 }

@@ -53,6 +53,17 @@ public sealed record TlsDirectory(string RaftDirectory)
         DurableFile.WriteIfChanged(CertificateFile, certificate);
         DurableFile.WriteIfChanged(StateFile, JsonSerializer.Serialize(state, TlsStateJson.Default.TlsState));
     }
+
+    /// <summary>Takes back permissions that a recursive chmod has given. PostgreSQL does not start with a key that others can read.</summary>
+    /// <returns>Whether the permissions were wrong.</returns>
+    public bool RestrictKeys()
+    {
+        const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        if ((File.GetUnixFileMode(CertificateFile) & ~Private) == 0) return false;
+        File.SetUnixFileMode(StateFile, Private);
+        File.SetUnixFileMode(CertificateFile, Private);
+        return true;
+    }
 }
 
 [JsonSourceGenerationOptions(

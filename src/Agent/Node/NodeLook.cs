@@ -62,7 +62,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             StateIsCurrent = applied.IsCurrent,
             Data = seen.Data,
             Server = seen.Server,
-            Traits = Traits(node),
+            Traits = Traits(node, seen),
             Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
             Poolers = parts.Poolers.Work,
             Archive = parts.Backlog.Latest,
@@ -198,6 +198,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Problems = Problems(seen, upstream, status),
             WatchdogFailed = watchdogFailed,
             HasOwnCertificate = voter.Certificates.Managed?.IsReplaced(parts.Instance.Settings) == true,
+            RequiresTls = voter.Certificates.Managed?.IsRequired == true,
         };
     }
 
@@ -243,11 +244,13 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     }
 
     /// <summary>What the configuration says of the node: the very object of the last turn as long as nobody changed it.</summary>
-    private NodeTraits Traits(NodeConfiguration node)
+    private NodeTraits Traits(NodeConfiguration node, Observation seen)
     {
         PostgresSettings postgres = parts.Instance.Settings;
-        if (traits is not { } known || !ReferenceEquals(known.Node, node) || !ReferenceEquals(known.Postgres, postgres))
-            traits = known = (node, postgres, TraitsOf(node, postgres));
+        bool restores = postgres.ConfiguredRestoreCommand is { } command ? command.Length > 0 : seen.HasRestoreCommand;
+        if (traits is not { } known || !ReferenceEquals(known.Node, node) || !ReferenceEquals(known.Postgres, postgres)
+            || known.Traits.RestoresFromArchive != restores)
+            traits = known = (node, postgres, TraitsOf(node, postgres) with { RestoresFromArchive = restores });
         return known.Traits;
     }
 
@@ -261,8 +264,6 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             RemoveDataOnRewindFailure = postgres.RemoveDataDirectoryOnRewindFailure,
             RemoveDataOnDivergedTimelines = postgres.RemoveDataDirectoryOnDivergedTimelines,
             HasCustomBootstrap = postgres.CustomBootstrap is not null,
-            RestoresFromArchive = postgres.RecoveryConf.GetValueOrDefault("restore_command",
-                postgres.Parameters.GetValueOrDefault("restore_command", "")) != "",
             RestoresWithoutLeader = postgres.RestoresWithoutLeader,
             PgCtlTimeoutMs = (long)postgres.PgCtlTimeout.TotalMilliseconds,
             ClonesOverData = postgres.ClonesOverData,

@@ -1,3 +1,4 @@
+using System.Formats.Asn1;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -10,6 +11,11 @@ public static class CertificateIssuer
 {
     private const int AuthorityYears = 20;
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
+    /// <summary>The extension privateKeyUsagePeriod of RFC 3280. Its start is the time of issue, which the period of validity does not tell.</summary>
+    private const string KeyUsagePeriod = "2.5.29.16";
+
+    private static readonly Asn1Tag PeriodStart = new(TagClass.ContextSpecific, 0);
 
     /// <summary>A new CA. Its name is unique, so that clients can tell two CAs in one file apart.</summary>
     public static TlsAuthority NewAuthority(DateTimeOffset now)
@@ -26,7 +32,7 @@ public static class CertificateIssuer
     {
         using X509Certificate2 issuer = X509Certificate2.CreateFromPem(authority.Certificate, authority.Key);
         using ECDsa issuerKey = issuer.GetECDsaPrivateKey()!, key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        DateTimeOffset end = RenewalRules.EndOf(order, FactsOf(issuer), now);
+        DateTimeOffset begin = RenewalRules.BeginOf(FactsOf(issuer), now), end = RenewalRules.EndOf(order, FactsOf(issuer), now);
         if (end <= now) throw new CryptographicException("the CA has expired");
 
         SubjectAlternativeNameBuilder names = new();
@@ -41,8 +47,9 @@ public static class CertificateIssuer
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerAuthentication)], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(issuer, true, false));
+        request.CertificateExtensions.Add(IssuedAt(now));
         using X509Certificate2 certificate = request.Create(
-            issuer.SubjectName, X509SignatureGenerator.CreateForECDsa(issuerKey), now - RenewalRules.Backdating, end, RandomNumberGenerator.GetBytes(16));
+            issuer.SubjectName, X509SignatureGenerator.CreateForECDsa(issuerKey), begin, end, RandomNumberGenerator.GetBytes(16));
         return $"{certificate.ExportCertificatePem()}\n{key.ExportPkcs8PrivateKeyPem()}\n";
     }
 
@@ -54,7 +61,7 @@ public static class CertificateIssuer
             using X509Certificate2 certificate = key is null ? X509Certificate2.CreateFromPem(pem) : X509Certificate2.CreateFromPem(pem, key);
             return FactsOf(certificate);
         }
-        catch (Exception error) when (error is CryptographicException or ArgumentException)
+        catch (Exception error) when (error is CryptographicException or ArgumentException or AsnContentException)
         {
             return null;
         }
@@ -63,7 +70,19 @@ public static class CertificateIssuer
     private static CertificateFacts FactsOf(X509Certificate2 certificate) => new(
         certificate.Issuer,
         [.. certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().SelectMany(static names => names.EnumerateDnsNames())],
-        certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime());
+        certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime(), IssueTimeOf(certificate));
+
+    private static X509Extension IssuedAt(DateTimeOffset time)
+    {
+        AsnWriter writer = new(AsnEncodingRules.DER);
+        using (writer.PushSequence()) writer.WriteGeneralizedTime(time, omitFractionalSeconds: true, PeriodStart);
+        return new(KeyUsagePeriod, writer.Encode(), critical: false);
+    }
+
+    /// <summary>A certificate without the extension begins a fixed time before its issue.</summary>
+    private static DateTimeOffset IssueTimeOf(X509Certificate2 certificate) => certificate.Extensions[KeyUsagePeriod] is { } period
+        ? new AsnReader(period.RawData, AsnEncodingRules.DER).ReadSequence().ReadGeneralizedTime(PeriodStart)
+        : certificate.NotBefore.ToUniversalTime() + RenewalRules.Backdating;
 
     // Strict clients, such as Python 3.13, require the key usage and the key identifiers.
     private static CertificateRequest Request(string name, ECDsa key, bool isAuthority)

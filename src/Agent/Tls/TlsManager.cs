@@ -26,29 +26,45 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
     private readonly SemaphoreSlim gate = new(1), wake = new(0);
     private readonly CancellationTokenSource ending = new();
     private readonly Lock publishing = new();
+    private readonly ServedCertificateMonitor served = new();
     private volatile Installed? installed;
     private volatile string failure = "";
     private string? certificateOfPostgres;
-    private bool isJoining, mustFetch;
+    private bool isJoining, mustFetch, lacksRequirement;
     private volatile bool isOwnElsewhere;
     private OwnCertificate chosen;
 
     /// <summary>Makes PostgreSQL read the certificate again. Returns false if PostgreSQL is not running.</summary>
     public Func<bool>? ReloadPostgres { get; set; }
 
-    /// <summary>The state in effect. Null without managed TLS.</summary>
-    public TlsState? State => installed?.State;
+    /// <summary>The cluster's state as this node has it. Null without managed TLS, and while the node has a temporary CA.</summary>
+    public TlsState? State => installed?.State is { } own && !own.IsTemporary() ? own : null;
+
+    /// <summary>Whether the node has a certificate.</summary>
+    public bool IsOffered => installed is not null;
+
+    /// <summary>Whether the node refuses logins and changes without TLS.</summary>
+    public bool IsRequired => TlsRequirement.Holds(installed?.State, cluster.Current.State);
 
     /// <summary>The certificate for new connections to the REST API.</summary>
     public SslStreamCertificateContext? ServerContext => installed?.Context;
 
     /// <summary>When the node's certificate and the CA expire.</summary>
-    public IEnumerable<(string Name, DateTimeOffset End)> Expiries => installed is { } own ? [("node", own.Facts.End), ("ca", own.Authority.End)] : [];
+    public IEnumerable<(string Name, DateTimeOffset End)> Expiries =>
+        installed is { } own ? [("node", served.OutdatedEnd ?? own.Facts.End), ("ca", own.Authority.End)] : [];
 
     /// <summary>The problem that needs the operator, or an empty text.</summary>
-    public string Trouble => installed?.Authority.End is { } end && end - DateTimeOffset.UtcNow < RenewalRules.AuthorityNotice
-        ? $"the cluster's CA is valid only until {TimeText.Utc(end)}; run 'patroni-raft tls rotate-ca'"
-        : installed is null ? "" : failure;
+    public string Trouble => installed switch
+    {
+        null => IsRequired ? failure : "",
+        { State: var own } when own.IsTemporary() =>
+            $"the cluster's CA is missing in {files.Location}, and no other member has sent it. TLS is still required, but clients "
+            + "cannot verify this node's temporary certificate. Start the other members. If none has the CA, run 'patroni-raft tls enable', "
+            + "and give the new CA to the clients",
+        { Authority.End: var end } when end - DateTimeOffset.UtcNow < RenewalRules.AuthorityNotice =>
+            $"the cluster's CA is valid only until {TimeText.Utc(end)}; run 'patroni-raft tls rotate-ca'",
+        _ => failure.Length > 0 ? failure : served.Trouble,
+    };
 
     /// <summary>The value of <see cref="MemberReport.HasOwnCertificate"/>.</summary>
     public bool IsReplaced(PostgresSettings settings) => installed is not null && (chosen.IsConfigured || ManagedTls.IsOverridden(settings));
@@ -96,6 +112,10 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
 
     private void ReadMembers()
     {
+        bool lacked = lacksRequirement;
+        lacksRequirement = TlsRequirement.IsMissingIn(installed?.State, cluster.Current.State);
+        if (lacksRequirement && !lacked) wake.Release();
+
         if (OwnCertificateRules.IsUsedByOthers(cluster.Current.State, configuration.Current.Name) == isOwnElsewhere) return;
         isOwnElsewhere = !isOwnElsewhere;
         // A reload can hold the configuration, and the Raft log must not wait for it.
@@ -117,9 +137,12 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
                 lock (publishing) chosen = read;
                 Publish();
                 for (int i = 0; i < LongestPause / RetryPause && ReferenceEquals(node, configuration.Current) && times.SequenceEqual(before); i++)
+                {
+                    await served.LookAsync(installed!.Pem, () => ManagedSettings(read), ReloadPostgres, ending.Token);
                     await Task.Delay(RetryPause, ending.Token);
+                }
             }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+            catch (Exception) when (!ending.IsCancellationRequested)
             {
                 // The last result stays. The HA loop reports a failing disk.
                 await Task.Delay(RetryPause, ending.Token);
@@ -127,16 +150,24 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         }
     }
 
+    /// <summary>The settings of PostgreSQL, or null if the operator has chosen its certificate.</summary>
+    private PostgresSettings? ManagedSettings(OwnCertificate own) =>
+        !own.IsConfigured && AgentSettings.ForPostgres(configuration.Current, cluster.Current.State.Settings) is { HasManagedCertificate: true } settings
+            ? settings
+            : null;
+
     private async Task RunAsync()
     {
         long askedMs = BootClock.NowMs;
         for (TimeSpan retry = RetryPause; ;)
         {
-            bool fetches = BootClock.NowMs - askedMs > AskAgainMs && !configuration.Current.IsWitness
-                && RenewalRules.MayBeOutdated(cluster.Current.State, configuration.Current.Name, installed is not null);
+            bool isLost = State is null && IsRequired;
+            bool fetches = isLost || (BootClock.NowMs - askedMs > AskAgainMs && !configuration.Current.IsWitness
+                && RenewalRules.MayBeOutdated(cluster.Current.State, configuration.Current.Name, installed?.State));
             if (fetches) askedMs = BootClock.NowMs;
             await ReviewAsync(null, fetches);
-            bool isDone = failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
+            if (installed is null && IsRequired) await ReviewAsync(TlsState.Temporary(CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow)));
+            bool isDone = !isLost && failure.Length == 0 && (configuration.Current.IsWitness || certificateOfPostgres == installed?.Pem);
             TimeSpan usual = installed is null ? LongestPause : Shorter(LongestPause, TlsSettings.OrderOf(configuration.Current).Lifetime / 12);
             await wake.WaitAsync(isDone ? usual : retry, ending.Token);
             retry = isDone ? RetryPause : Shorter(retry * 1.5, usual);
@@ -153,7 +184,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         {
             mustFetch |= fetches;
             if (offered is null && mustFetch) await FetchAsync();
-            if ((offered?.MayReplace(State) == true ? offered : State) is { } state) await RenewAsync(state);
+            if ((offered?.MayReplace(State) == true ? offered : installed?.State) is { } state) await RenewAsync(state);
             failure = "";
         }
         catch (Exception error) when (!ending.IsCancellationRequested)
@@ -171,9 +202,11 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
     private async Task RenewAsync(TlsState state)
     {
         (CertificateOrder order, DateTimeOffset now) = (TlsSettings.OrderOf(configuration.Current), DateTimeOffset.UtcNow);
-        CertificateFacts? authority = state == State ? installed!.Authority : CertificateIssuer.Read(state.Signer.Certificate, null);
-        if (!RenewalRules.IsDue(installed?.Facts, order, authority ?? throw new IOException("the CA is damaged"), now)) Install(state, installed!.Pem);
-        else if (state.Signer.Key is not null) Install(state, CertificateIssuer.Issue(state.Signer, order, now));
+        CertificateFacts authority = (state == installed?.State ? installed.Authority : CertificateIssuer.Read(state.Signer.Certificate, null))
+            ?? throw new IOException("the CA is damaged");
+        if (!RenewalRules.IsDue(installed?.Facts, order, authority, now)) Install(state, installed!.Pem);
+        else if (state.Signer.Key is not null)
+            Install(state, CertificateIssuer.Issue(state.Signer, order, RenewalRules.IssueTime(installed?.Facts, authority, now)));
         else if (!await FetchAsync()) throw new IOException("no database node has the current CA; run 'patroni-raft tls enable'");
 
         if (certificateOfPostgres != installed!.Pem && ReloadPostgres?.Invoke() == true) certificateOfPostgres = installed.Pem;
@@ -200,6 +233,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         if (configuration.Current.IsWitness) state = state.WithoutKeys();
         Installed next = state == State && pem == installed!.Pem ? installed : Installed.Of(state, pem) ?? throw new IOException("the CA is damaged");
         files.Write(state, pem);
+        // PostgreSQL may have refused the key at its last reload.
+        if (files.RestrictKeys()) certificateOfPostgres = null;
         if (pem != installed?.Pem) LogIssued(next.Facts.End);
         if (installed is null) wake.Release();
         Use(next);
@@ -217,8 +252,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
     {
         lock (publishing)
         {
-            if (ManagedTls.Of(files, State) is { } tls)
-                configuration.Apply(tls with { IsAltered = chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
+            if (ManagedTls.Of(files, installed?.State) is { } tls)
+                configuration.Apply(tls with { IsAltered = tls.IsAltered || chosen.IsAltered || isOwnElsewhere, OwnFiles = chosen.Files });
         }
     }
 

@@ -18,9 +18,10 @@ public sealed record TlsRequest(bool WantsKeys = false, CertificateOrder? Order 
 /// <param name="Pending">Why the state that was sent is not in effect yet.</param>
 /// <param name="HasOwnCertificate">Whether the operator provides the certificate of PostgreSQL.</param>
 /// <param name="VirtualAddress">The first virtual IP.</param>
+/// <param name="IsRequired">Whether the node requires TLS, also if it has lost its state.</param>
 public sealed record TlsReply(
     IReadOnlyList<TlsMember> Members, TlsState? State = null, string? Certificate = null, string? Refusal = null, string? Pending = null,
-    bool HasOwnCertificate = false, string? VirtualAddress = null);
+    bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false);
 
 /// <summary>A node, with the address of its PostgreSQL if that is known.</summary>
 public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, string? Host = null, int? Port = null);

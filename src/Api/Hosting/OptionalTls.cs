@@ -10,7 +10,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Patroni.Raft.Agent.Tls;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Http;
-using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Api.Hosting;
 
@@ -25,7 +24,7 @@ internal static class OptionalTls
         ConnectionDelegate? plain = null;
         listen.Use(secure => async connection =>
         {
-            if ((tls.State is null ? false : await IsTlsAsync(connection, silence)) is { } isTls) await (isTls ? secure : plain!)(connection);
+            if ((tls.IsOffered ? await IsTlsAsync(connection, silence) : false) is { } isTls) await (isTls ? secure : plain!)(connection);
         });
         listen.UseHttps(new TlsHandshakeCallbackOptions
         {
@@ -49,7 +48,7 @@ internal static class OptionalTls
             return next(context);
         }
 
-        bool isAllowed = api.Options.ManagedTls?.State?.Mode != TlsMode.Required || (request.Headers.Authorization.Count == 0
+        bool isAllowed = api.Options.ManagedTls?.IsRequired != true || (request.Headers.Authorization.Count == 0
             && (request.Method is "GET" or "HEAD" or "OPTIONS" || request.Path.Value is TlsClient.RequestPath or "/raft/enrollment"));
         return isAllowed ? next(context)
             : Reply.Text(context, 403, "This cluster requires TLS for changes and passwords. Use https:// with the CA from 'patroni-raft tls show'.",

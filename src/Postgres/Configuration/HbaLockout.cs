@@ -81,8 +81,12 @@ public static class HbaLockout
         PostgresAddress local = ConfiguredAddress.Of(settings);
         bool socket = local.Host.StartsWith('/');
         IPAddress? from = !socket && IPAddress.TryParse(local.Host, out IPAddress? known) ? SourceFor(known) : null;
-        return new(settings.Superuser.Username, settings.Database, socket, from,
-            settings.Superuser.Options.GetValueOrDefault("sslmode") != "disable" && SpeaksTls(settings) != false);
+        string? mode = settings.Superuser.SslMode;
+        bool mayUseTls = mode != "disable" && SpeaksTls(settings) != false;
+        return new(settings.Superuser.Username, settings.Database, socket, from, mayUseTls)
+        {
+            UsesTls = mayUseTls && mode is "require" or "verify-ca" or "verify-full",
+        };
     }
 
     /// <summary>

@@ -13,6 +13,9 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// <param name="MayUseTls">Whether the connection may be encrypted.</param>
 public sealed record HbaLogin(string User, string? Database, bool IsLocal, IPAddress? Address, bool MayUseTls)
 {
+    /// <summary>Whether the connection is certainly encrypted.</summary>
+    public bool UsesTls { get; init; }
+
     /// <inheritdoc/>
     public override string ToString() =>
         (Database is null ? $"user \"{User}\" for replication" : $"user \"{User}\" to database \"{Database}\"")
@@ -76,6 +79,13 @@ public sealed class HbaRules
     public string? WhyRefused(HbaLogin login)
     {
         if (Problem is not null) return Problem;
+        if (login is { MayUseTls: true, UsesTls: false })
+        {
+            // The client tries both ways, and each way can be refused by another line.
+            if (WhyRefused(login with { UsesTls = true }) is not { } encrypted) return null;
+            if (WhyRefused(login with { MayUseTls = false }) is not { } plain) return null;
+            return encrypted == plain ? plain : $"with TLS, {encrypted}; without TLS, {plain}";
+        }
         foreach (Line line in lines)
         {
             Match match = line.Covers(login);
@@ -101,11 +111,8 @@ public sealed class HbaRules
     /// <param name="user">Who.</param>
     /// <param name="database">To which database; null for physical replication.</param>
     /// <param name="mayUseTls">Whether the connection may be encrypted.</param>
-    public bool MayConnect(string user, string? database, bool mayUseTls)
-    {
-        HbaLogin login = new(user, database, false, null, mayUseTls);
-        return lines.Any(line => line.Method != "reject" && line.Covers(login) != Match.No);
-    }
+    public bool MayConnect(string user, string? database, bool mayUseTls) =>
+        WhyRefused(new(user, database, false, null, mayUseTls)) is null;
 
     /// <summary>Whether only <c>hostnossl</c> lines admit a user from another machine. A null database stands for physical replication.</summary>
     public bool AdmitsOnlyPlain(string user, string? database) =>
@@ -209,8 +216,8 @@ public sealed class HbaRules
             Match type = Type switch
             {
                 "local" or "host" => Match.Yes,
-                "hostssl" => login.MayUseTls ? Match.Maybe : Match.No,
-                "hostnossl" => login.MayUseTls ? Match.Maybe : Match.Yes,
+                "hostssl" => login.UsesTls ? Match.Yes : login.MayUseTls ? Match.Maybe : Match.No,
+                "hostnossl" => login.UsesTls ? Match.No : login.MayUseTls ? Match.Maybe : Match.Yes,
                 _ => Match.Maybe,
             };
             return Least(type, Best(Databases, token => Database(token, login)), Best(Users, token => User(token, login)),

@@ -10,7 +10,10 @@ using Patroni.Raft.Postgres.Status;
 namespace Patroni.Raft.Postgres.Setup;
 
 /// <summary>Whether PostgreSQL offers TLS (null if it does not answer), and what is wrong.</summary>
-public sealed record TlsHandshake(bool? IsOffered, string? Problem);
+public sealed record TlsHandshake(bool? IsOffered, string? Problem, ServedCertificate? Served = null);
+
+/// <summary>The certificate that PostgreSQL has shown in a handshake, and its expiry.</summary>
+public sealed record ServedCertificate(string Thumbprint, DateTimeOffset End);
 
 /// <summary>Measures the TLS of the local PostgreSQL. Each method returns the problem, or null.</summary>
 public static class TlsProbe
@@ -50,7 +53,10 @@ public static class TlsProbe
             options.CertificateChainPolicy.CustomTrustStore.ImportFromPem(roots);
             await using SslStream stream = new(client.GetStream());
             await stream.AuthenticateAsClientAsync(options, limit.Token);
-            return new(true, problem);
+            ServedCertificate? served = stream.RemoteCertificate is X509Certificate2 remote ? new(remote.Thumbprint, remote.NotAfter) : null;
+            // Without this message, PostgreSQL logs an error.
+            await stream.ShutdownAsync();
+            return new(true, problem, served);
         }
         catch (Exception error) when (!cancellation.IsCancellationRequested
             && error is SocketException or IOException or AuthenticationException or OperationCanceledException)

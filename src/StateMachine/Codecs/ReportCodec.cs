@@ -6,12 +6,12 @@ namespace Patroni.Raft.StateMachine.Codecs;
 internal static class ReportCodec
 {
     /// <summary>Feature level 7 knows only the first flag, and reads the byte as a Boolean value.</summary>
-    private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, HasLibc = 8, HasOwnCertificate = 16, AllFlags = 31;
+    private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, HasLibc = 8, HasOwnCertificate = 16, RequiresTls = 32, AllFlags = 63;
 
     /// <summary>Whether the report has a field of feature level 7 or later. Other reports keep the form that earlier versions read.</summary>
     public static bool IsExtended(MemberReport report) =>
         report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty
-        || report.PreparesStop || report.UsesArchive || report.LibcVersion is not null || report.HasOwnCertificate;
+        || report.PreparesStop || report.UsesArchive || report.LibcVersion is not null || report.HasOwnCertificate || report.RequiresTls;
 
     public static void Write(WireWriter w, MemberReport r)
     {
@@ -43,7 +43,7 @@ internal static class ReportCodec
         w.Bool(r.CannotReachLeader);
         w.Bool(r.CannotReachRemote);
         w.Byte((byte)((r.Flushed is null ? 0 : HasFlushed) | (r.PreparesStop ? PreparesStop : 0) | (r.UsesArchive ? UsesArchive : 0)
-            | (r.LibcVersion is null ? 0 : HasLibc) | (r.HasOwnCertificate ? HasOwnCertificate : 0)));
+            | (r.LibcVersion is null ? 0 : HasLibc) | (r.HasOwnCertificate ? HasOwnCertificate : 0) | (r.RequiresTls ? RequiresTls : 0)));
         if (r.LibcVersion is { } libc) w.Text(libc);
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);
@@ -92,6 +92,7 @@ internal static class ReportCodec
             PreparesStop = (flags & PreparesStop) != 0,
             UsesArchive = (flags & UsesArchive) != 0,
             HasOwnCertificate = (flags & HasOwnCertificate) != 0,
+            RequiresTls = (flags & RequiresTls) != 0,
             LibcVersion = (flags & HasLibc) != 0 ? r.Text() : null,
             Flushed = (flags & HasFlushed) != 0 ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };

@@ -9,6 +9,7 @@ using Patroni.Raft.StateMachine.Space;
 using Patroni.Raft.StateMachine.Stalls;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Synchronous;
+using Patroni.Raft.StateMachine.Tls;
 using Patroni.Raft.StateMachine.Upgrades;
 using Patroni.Raft.StateMachine.Values;
 
@@ -47,6 +48,7 @@ internal static class NodeReport
             UsesArchive = RestoreCommandRules.UsesArchive(world),
             LibcVersion = CollationRules.LibcVersion(world.State, world.Self, world.Postgres.Collations),
             HasOwnCertificate = world.Report.HasOwnCertificate && world.State.FeatureLevel >= FeatureLevels.TlsLevel,
+            RequiresTls = world.Report.RequiresTls && world.State.FeatureLevel >= TlsRequirement.Level,
             Host = place.Host,
             Port = place.Port,
             Incarnation = data?.Incarnation ?? earlier?.Incarnation ?? default,

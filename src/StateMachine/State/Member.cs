@@ -174,6 +174,9 @@ public sealed record MemberReport
     /// <summary>Whether the operator has replaced the managed certificate of PostgreSQL, or turned TLS off. Never set below feature level 8.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool HasOwnCertificate { get; init; }
+    /// <summary>Whether the member refuses connections without TLS. Never set below feature level 9.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool RequiresTls { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

@@ -31,6 +31,12 @@ public sealed record TlsAuthority(string Certificate, string? Key = null)
 /// <param name="Previous">The certificate of a CA that is still trusted.</param>
 public sealed record TlsState(long Serial, TlsMode Mode, TlsAuthority Signer, TlsAuthority? Next = null, string? Previous = null)
 {
+    /// <summary>The state of a node that must require TLS, and cannot get the cluster's CA. Every other state replaces it.</summary>
+    public static TlsState Temporary(TlsAuthority signer) => new(0, TlsMode.Required, signer);
+
+    /// <summary>Whether this state comes from <see cref="Temporary"/>. No other node trusts its CA.</summary>
+    public bool IsTemporary() => Serial == 0;
+
     /// <summary>The certificates of all trusted CAs, as one PEM file.</summary>
     public string Roots() => Signer.Certificate + Next?.Certificate + Previous;
 

@@ -124,6 +124,7 @@ public sealed class CommandCodecProperties
                             UsesArchive = false,
                             LibcVersion = null,
                             HasOwnCertificate = false,
+                            RequiresTls = false,
                             Problems = default,
                         },
                     },

@@ -69,6 +69,18 @@ public sealed class HbaRulesTests
     }
 
     [Fact]
+    public void Login_is_locked_out_if_one_line_rejects_it_with_TLS_and_another_without()
+    {
+        string[] guard = ["hostnossl all all all reject", "hostnossl replication all all reject"];
+        Assert.NotNull(Why(Loopback, [.. guard, "hostnossl all all 127.0.0.1/32 trust"]));
+        Assert.NotNull(Why(Loopback, [.. guard, "hostssl all all all reject", "host all all all trust"]));
+        Assert.NotNull(Why(Loopback with { UsesTls = true }, "hostnossl all all all trust"));
+        Assert.Null(Why(Loopback, [.. guard, "host all all 127.0.0.1/32 trust"]));
+        Assert.False(HbaRules.Parse([.. guard, "hostnossl replication rep 10.0.0.0/8 trust"]).MayReplicate("rep"));
+        Assert.True(HbaRules.Parse([.. guard, "host replication rep 10.0.0.0/8 trust"]).MayReplicate("rep"));
+    }
+
+    [Fact]
     public void A_line_that_cannot_be_read_makes_the_whole_file_void() =>
         Assert.Contains("PostgreSQL cannot read the line", Why(Loopback, "host all all all trust", "host all all all nonsense"));
 

@@ -13,13 +13,46 @@ public sealed class TlsRulesTests
     private static readonly TlsState First = new(1, TlsMode.Offered, Old);
 
     [Theory]
-    [InlineData(-2, true)]
+    [InlineData(-200, false)]
+    [InlineData(-2, false)]
     [InlineData(0, false)]
     [InlineData(29, false)]
     [InlineData(31, true)]
     [InlineData(400, true)]
-    public void Certificate_is_renewed_after_a_third_of_its_life_or_when_the_clock_went_back(int days, bool isDue) =>
+    public void Certificate_is_renewed_after_a_third_of_its_life(int days, bool isDue) =>
         Assert.Equal(isDue, RenewalRules.IsDue(Issue(Now), Order, FactsOf(Old), Now.AddDays(days)));
+
+    [Theory]
+    [InlineData(-200)]
+    [InlineData(-2)]
+    [InlineData(31)]
+    [InlineData(4000)]
+    public void Certificate_from_a_wrong_clock_is_valid_for_clients_and_stays_after_the_correction(int days)
+    {
+        DateTimeOffset today = Now.AddDays(300), wrong = today.AddDays(days);
+
+        CertificateFacts renewed = Issue(RenewalRules.IssueTime(Issue(today), FactsOf(Old), wrong));
+
+        Assert.InRange(today, renewed.Begin, renewed.End.AddDays(-89));
+        Assert.False(RenewalRules.IsDue(renewed, Order, FactsOf(Old), wrong));
+        Assert.False(RenewalRules.IsDue(renewed, Order, FactsOf(Old), today));
+    }
+
+    [Fact]
+    public void Released_certificate_is_replaced_only_if_it_is_not_valid_yet()
+    {
+        CertificateFacts released = Issue(Now.AddDays(31)) with { Begin = Now.AddDays(30) };
+        Assert.True(RenewalRules.IsDue(released, Order, FactsOf(Old), Now));
+        Assert.False(RenewalRules.IsDue(released, Order, FactsOf(Old), Now.AddDays(31)));
+    }
+
+    [Fact]
+    public void Temporary_state_yields_to_the_clusters_and_never_replaces_it()
+    {
+        TlsState temporary = TlsState.Temporary(New);
+        Assert.True(First.MayReplace(temporary));
+        Assert.False(temporary.MayReplace(First));
+    }
 
     [Fact]
     public void Certificate_is_renewed_for_another_issuer_name_or_lifetime()
