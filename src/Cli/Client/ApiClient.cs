@@ -160,12 +160,18 @@ public sealed class ApiClient : IDisposable
         }
     }
 
+    /// <summary>Reads from one node.</summary>
+    /// <exception cref="HttpRequestException">The node cannot be reached.</exception>
+    /// <exception cref="TimeoutException">No answer in time.</exception>
+    public Task<ApiAnswer> GetFromAsync(Uri node, string path, CancellationToken cancellation) =>
+        SendAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
+
     /// <summary>Reads from one node; <c>null</c> when it cannot be reached.</summary>
     public async Task<ApiAnswer?> TryGetAsync(Uri node, string path, CancellationToken cancellation)
     {
         try
         {
-            return await SendAsync(node, HttpMethod.Get, path, null, ReadTimeout, cancellation);
+            return await GetFromAsync(node, path, cancellation);
         }
         catch (Exception e) when (e is HttpRequestException or TimeoutException)
         {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Security.Authentication;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Narrative;
 
@@ -22,6 +23,11 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
             ? MembersIn((await api.GetAsync("/state", cancellation)).Require<StateResponse>())
             : MembersIn(answer.Require<RaftMembersResponse>());
         var nodes = await AskAsync(api, members, cancellation);
+        // The address in use may be another one than the node has registered, such as a proxy's, or http:// without the CA.
+        Uri entry = api.Nodes[0];
+        if (nodes.Any(static node => node.Status is null)
+            && await api.TryReadAsync<StatusResponse>(entry, "/patroni", cancellation) is { Patroni.Name: { } name, Raft: { } own })
+            nodes = [.. nodes.Select(node => node.Name == name && node.Status is null ? node with { Api = entry, Status = own, NotChecked = null } : node)];
         var voters = nodes.Where(node => !node.IsNonVoter).ToList();
         api.Learn(voters.Select(voter => voter.Api).OfType<Uri>());
         var best = nodes.Where(node => node.Status is not null).MaxBy(node => node.AppliedIndex);
@@ -32,7 +38,8 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     }
 
     /// <summary>The voters in the terms of <see cref="Situations"/>.</summary>
-    public ImmutableArray<VoterHealth> Health => [.. Voters.Select(voter => new VoterHealth(voter.Name, voter.Status is not null, voter.SeesLeader))];
+    public ImmutableArray<VoterHealth> Health =>
+        [.. Voters.Select(voter => new VoterHealth(voter.Name, voter.Status is not null, voter.SeesLeader, voter.NotChecked))];
 
     /// <summary>The nodes of the Raft group; their status is not known yet.</summary>
     internal static IEnumerable<SurveyedVoter> MembersIn(StateResponse state) => state.Peers?.Select(static peer =>
@@ -51,8 +58,19 @@ public sealed record GroupSurvey(ImmutableArray<SurveyedVoter> Voters, Uri? Best
     private static SurveyedVoter Member(string name, string address, string apiUrl, bool hasData, bool isNonVoter) =>
         new(name.Length > 0 ? name : address, address, ClusterView.BaseAddress(apiUrl), hasData, null) { IsNonVoter = isNonVoter };
 
-    private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation) =>
-        member with { Status = (await api.TryReadAsync<StatusResponse>(member.Api, "/patroni", cancellation))?.Raft };
+    private static async Task<SurveyedVoter> AskAsync(ApiClient api, SurveyedVoter member, CancellationToken cancellation)
+    {
+        if (member.Api is not { } url) return member;
+        try
+        {
+            return member with { Status = (await api.GetFromAsync(url, "/patroni", cancellation)).As<StatusResponse>()?.Raft };
+        }
+        catch (Exception error) when (error is HttpRequestException or TimeoutException)
+        {
+            // An agent that shows a certificate is running. The obstacle is on this machine.
+            return member with { NotChecked = error.InnerException is AuthenticationException ? RequestFailure.Of(url, error) : null };
+        }
+    }
 }
 
 /// <summary>A voter and what it says of itself.</summary>
@@ -65,6 +83,9 @@ public sealed record SurveyedVoter(string Name, string Address, Uri? Api, bool H
 {
     /// <summary>Whether the node does not count for the quorum.</summary>
     public bool IsNonVoter { get; init; }
+
+    /// <summary>Why this command cannot ask the node, although the node accepts connections. Null otherwise.</summary>
+    public string? NotChecked { get; init; }
 
     /// <summary>Whether it knows a leader of the group.</summary>
     public bool SeesLeader => Status?.Leader?.Value is { Length: > 0 };

@@ -93,6 +93,14 @@ public static class RaftStatusTable
             return $"{left.Name} has left this Raft group, after a removal or 'raft force-new-cluster'. See its agent log, and docs/membership.md.";
         }
 
+        string causes = string.Concat(survey.Voters.Where(static voter => voter.NotChecked is not null)
+            .Select(static voter => $"\n{voter.Name} was not checked: {voter.NotChecked}"));
+        if (causes.Length > 0)
+        {
+            string known = survey.Voters.FirstOrDefault(static voter => voter.SeesLeader) is { } witness ? $"{witness.Name} has a Raft leader. " : "";
+            return $"{known}This command could ask only {answering} of {voters} voters.{causes}";
+        }
+
         if (answering < needed)
         {
             return $"No quorum: {count}. Failover and configuration changes are impossible. "
@@ -107,6 +115,7 @@ public static class RaftStatusTable
 
     private static string Role(SurveyedVoter node) => node switch
     {
+        { NotChecked: not null } => "not checked",
         { Status: null } => node.IsNonVoter ? "Non-voter, unreachable" : "unreachable",
         { IsNonVoter: true } => "Non-voter",
         _ => MemberTable.Title(node.Role),

@@ -7,7 +7,8 @@ namespace Patroni.Raft.StateMachine.Narrative;
 /// <param name="Name">Its name, or its Raft address when it has none yet.</param>
 /// <param name="Answers">Whether it answers now.</param>
 /// <param name="SeesLeader">Whether it knows a leader of the Raft group.</param>
-public sealed record VoterHealth(string Name, bool Answers, bool SeesLeader);
+/// <param name="NotChecked">Why the voter could not be asked, if the cause is not its absence.</param>
+public sealed record VoterHealth(string Name, bool Answers, bool SeesLeader, string? NotChecked = null);
 
 /// <summary>Who leads now or why nobody does, and what keeps a failover from happening.</summary>
 /// <param name="Kind">Which of the cases.</param>
