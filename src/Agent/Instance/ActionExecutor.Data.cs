@@ -189,6 +189,7 @@ public sealed partial class ActionExecutor
             if (movedTo is not null) LogMoved(movedTo);
             return new(error);
         }
+        ServerLogs.Save(instance.Settings, logger);
         DataDirectory.Wipe(instance.Settings, proof, action.Permit);
         return ActionOutcome.Ok;
     }

@@ -77,6 +77,7 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
         if (holdsData && request.Permit is null)
             return new CloneResult.Refused($"cannot clone: {settings.DataDir} is not empty ({state.Describe()})");
         if (holdsData) request.Permit!.Require(DataTreatment.Remove, DataIncarnation.Read(settings.DataDir, settings.Name));
+        if (holdsData) ServerLogs.Save(settings, logger);
         List<string> failures = [];
         string passFile = Path.Combine(settings.StateDirectory, "clone-pgpass");
         try

@@ -78,8 +78,11 @@ public sealed class RewindFailureTests
         await AssertIntactStandbyAsync(pair, noTablespace, space);
         await pair.Leader.SqlAsync("DROP TABLESPACE space");
 
+        Directory.CreateDirectory(pair.InTarget("log"));
+        await File.WriteAllTextAsync(pair.InTarget("log/incident.log"), "the incident");
         RewindResult result = await pair.RewindAsync();
         Assert.True(result is RewindResult.Done, result.ToString());
+        Assert.Single(Directory.GetFiles(pair.Target.Settings.StateDirectory, "incident.log", SearchOption.AllDirectories));
     }
 
     [Theory]
