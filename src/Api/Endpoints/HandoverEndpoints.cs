@@ -12,6 +12,9 @@ namespace Patroni.Raft.Api.Endpoints;
 /// <summary>Switchover and failover. The answer comes with the log entry that says the new leader is promoted: nothing polls.</summary>
 internal static class HandoverEndpoints
 {
+    /// <summary>A standby retries its connection every 5 s, and then has to report that it streams.</summary>
+    private static readonly TimeSpan ReconnectionLimit = TimeSpan.FromSeconds(10);
+
     public static async Task Move(HttpContext context, ApiContext api, bool isFailover)
     {
         JsonBody json = await RequestBody.ReadObjectAsync(context, optional: false);
@@ -25,6 +28,12 @@ internal static class HandoverEndpoints
         }
 
         ClusterState state = await api.ReadAsync(context.RequestAborted);
+        bool IsSettled(ClusterState seen) => !HandoverPlanner.AwaitsReconnection(seen, body, isFailover, api.Options.Clock.GetUtcNow());
+        if (!IsSettled(state))
+        {
+            await api.Node.WaitForAsync(IsSettled, ReconnectionLimit, context.RequestAborted);
+            state = await api.ReadAsync(context.RequestAborted);
+        }
         (int status, string text) = HandoverPlanner.Plan(state, body, isFailover, api.Options.Clock.GetUtcNow()) switch
         {
             HandoverPlan.Refused refused => (refused.Status, refused.Reason),

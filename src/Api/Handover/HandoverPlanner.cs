@@ -69,6 +69,19 @@ internal static class HandoverPlanner
         return new HandoverPlan.Accepted(command, switchover ? "switchover" : "failover");
     }
 
+    /// <summary>
+    /// Whether a switchover is refused only because its candidate has yet to connect to the leader, as just after a restart of
+    /// the primary. A member that reports a lasting replication problem is not expected to connect.
+    /// </summary>
+    public static bool AwaitsReconnection(ClusterState state, HandoverBody body, bool isFailover, DateTimeOffset now)
+    {
+        if (body.Leader is null || body.Leader != state.Leader || Plan(state, body, isFailover, now) is not HandoverPlan.Refused { Status: 412 })
+            return false;
+        return Takeover.Assess(state, TakeoverPurpose.Switchover).Only(body.Candidate, body.Site).Verdicts.Any(static one =>
+            one.Obstacle(ObstacleKind.Lag) is not null && one.Obstacle(ObstacleKind.Reconnection) is null
+            && !one.Member.Report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.NotStreaming));
+    }
+
     private static string? WhyImpossible(ClusterState state, HandoverBody body, bool switchover)
     {
         string action = switchover ? "switchover" : "failover";

@@ -83,6 +83,24 @@ public sealed class HandoverEndpointTests
     }
 
     [Fact]
+    public async Task Switchover_waits_for_a_candidate_that_is_reconnecting()
+    {
+        const string Body = """{"leader":"node0","candidate":"node1"}""";
+        await using ApiFixture api = await ApiFixture.StartAsync();
+        api.Node.Do(new PatchConfig("""{"pause":true}""", 0));
+        api.Node.Do(new TouchMember(Node1, RecordedCluster.Report(1) with { ReplicationState = "" }));
+        api.Node.TimesOutAtOnce = true;
+        Assert.Equal(412, (await api.SendAsync("POST", "/switchover", Body)).Status);
+
+        api.Node.Waiting = () =>
+        {
+            if (api.Node.Cluster.State.Handover is null) api.Node.Do(new TouchMember(Node1, RecordedCluster.Report(1)));
+            else RecordedCluster.HandOver(api.Node, Node1);
+        };
+        Assert.Equal(200, (await api.SendAsync("POST", "/switchover", Body)).Status);
+    }
+
+    [Fact]
     public async Task Replication_lag_is_left_to_the_leader()
     {
         await using ApiFixture api = await ApiFixture.StartAsync();
