@@ -23,7 +23,7 @@ public static class EventSentences
         LeaderElected { Vacancy.Index: 0 } e => $"{e.Winner} became leader of the new cluster (epoch {e.Epoch})",
         LeaderElected e => $"{e.Winner} was elected leader (epoch {e.Epoch}): {WinningRule.Of(e.Winner, e.Candidates).Sentence}",
         LeaseBoundChanged e => e.Unbounded
-            ? $"the lease of {e.Holder} became non-expiring, because the cluster was paused"
+            ? $"the lease of {e.Holder} became non-expiring, because the cluster was paused or stopped"
             : $"the lease of {e.Holder} returned to its normal ttl",
         LeaderPromoted { Promotion: var p } => p.ParentTimeline.IsKnown
             ? $"{p.Node} became primary on timeline {p.Timeline}, which forked from timeline {p.ParentTimeline} at {p.ForkLsn}"
@@ -150,6 +150,7 @@ public static class EventSentences
         SlotFate.Lost => "was lost: PostgreSQL removed WAL that its consumer had not fetched (max_slot_wal_keep_size)",
         SlotFate.Unproven =>
             "may have been behind its consumer, or not yet verified, at the promotion: the consumer may get an error, miss changes, or have discarded changes",
+        SlotFate.Abandoned => "had no consumer when the cluster was demoted: the other cluster cannot provide its unread changes",
         SlotFate.Restarted => "begins at the promotion of this standby cluster: the consumer misses any change that it did not read from the remote cluster",
         _ => "was dropped, because the slot was inactive and its retained WAL would have filled the disk",
     };

@@ -5,6 +5,7 @@ using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
+using Patroni.Raft.StateMachine.Operations;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
@@ -52,7 +53,7 @@ internal static class DemotionDecisions
         if (RetryRules.TooSoon(view, ActionKind.Stop))
             return Decision.Wait(NodeRule.DemotionStopFailed, $"the demotion is delayed, because the primary did not stop cleanly: {RetryRules.WhyLater(view, ActionKind.Stop)}");
         // Beside a promoted remote cluster, every further commit here is a split brain, and no consumer is worth that.
-        bool awaitsConsumers = FeedSlots.Readable(view.Observed).Any()
+        bool awaitsConsumers = Awaited(view.Observed).Any()
             && !(view.Observed.Remote.Check is { IsWritable: true } check && check.AskedMs >= view.Memory.DemotionMark?.SinceMs);
         if (awaitsConsumers && AwaitConsumers(view) is { } wait) return wait;
         // The segment that is just complete always waits for a moment; after a stop in vain that may be the very one that cannot be archived.
@@ -61,8 +62,20 @@ internal static class DemotionDecisions
                 $"the demotion is waiting for archive_command to archive {BacklogRules.Waiting(view)} WAL files; until then the primary "
                     + "still accepts writes")
             : Decision.Do(NodeRule.DemotionStop, "demoting this cluster to a standby cluster: stopping the primary",
-                new RunAction(new StopAction(true) { IsDemotion = true, AwaitsConsumers = awaitsConsumers }));
+                [.. ReportAbandoned(view), new RunAction(new StopAction(true) { IsDemotion = true, AwaitsConsumers = awaitsConsumers })]);
     }
+
+    /// <summary>
+    /// The slots whose consumers must read to the end. Only <c>demote-cluster</c> waits for a consumer to connect, because it has a
+    /// time limit and an operator who sees the wait. After a change of the configuration, a script promotes the other cluster.
+    /// </summary>
+    private static IEnumerable<ReplicationSlot> Awaited(NodeObservation world) =>
+        FeedSlots.Readable(world).Where(slot => slot.Active || world.State.Operation?.Kind == DemotionParameters.Kind);
+
+    private static IEnumerable<Effect> ReportAbandoned(NodeView view) => view.State.FeatureLevel < FeatureLevels.AbandonedSlotsLevel
+        ? []
+        : FeedSlots.Readable(view.Observed).Where(static slot => !slot.Active)
+            .Select(slot => new Propose(new ReportSlot(view.Self, slot.Name, SlotFate.Abandoned)));
 
     /// <summary>
     /// The other cluster creates its logical slots anew, so each consumer must read to the end here. It first catches up while
@@ -71,7 +84,7 @@ internal static class DemotionDecisions
     private static Decision? AwaitConsumers(NodeView view)
     {
         Lsn mark = view.Memory.DemotionMark?.Position ?? default;
-        if (FeedSlots.Readable(view.Observed).FirstOrDefault(slot => !slot.Active || !(slot.ConfirmedFlushLsn >= mark)) is not { } late) return null;
+        if (Awaited(view.Observed).FirstOrDefault(slot => !slot.Active || !(slot.ConfirmedFlushLsn >= mark)) is not { } late) return null;
         Decision wait = Decision.Wait(NodeRule.DemotionConsumer,
             $"the demotion is waiting for the consumer of logical slot {late.Name} to {(late.Active ? $"confirm the changes up to {mark}" : "connect")}; "
                 + "until then the primary still accepts writes. To give up its unread changes, remove the slot from the slots section");
@@ -84,7 +97,7 @@ internal static class DemotionDecisions
         if (world.State.Following is not { HasBegun: false } || world.State.Leader != world.Self) return null;
         if (world.Server is not PrimaryServer primary) return known;
         return known is { } mark
-            && (world.NowMs - mark.SinceMs <= ConfirmMs || FeedSlots.Readable(world).Any(slot => !(slot.ConfirmedFlushLsn >= mark.Position)))
+            && (world.NowMs - mark.SinceMs <= ConfirmMs || Awaited(world).Any(slot => !(slot.ConfirmedFlushLsn >= mark.Position)))
             ? known
             : (world.NowMs, primary.WriteLsn);
     }

@@ -18,4 +18,6 @@ public enum SlotFate
     Unproven,
     /// <summary>A standby cluster was promoted, and creates the slot without the remote slot's position. Needs feature level 8.</summary>
     Restarted,
+    /// <summary>A demotion by configuration stopped the primary while the slot had no consumer. Needs feature level 9.</summary>
+    Abandoned,
 }

@@ -45,6 +45,12 @@ public static class FeatureLevels
     /// <summary>The feature level from which the log knows <c>primary_recovery_timeout</c>.</summary>
     public const int RecoveryTimeoutLevel = 9;
 
+    /// <summary>The feature level from which the log knows <c>cluster_stopped</c>.</summary>
+    public const int ClusterStopLevel = 9;
+
+    /// <summary>The feature level from which an event names the logical slots that a demotion leaves without a consumer.</summary>
+    public const int AbandonedSlotsLevel = 9;
+
     /// <summary>The feature level from which the log knows <see cref="Commands.FollowRemote"/>, and <c>standby_cluster</c> has an effect.</summary>
     public const int StandbyClusterLevel = 5;
 

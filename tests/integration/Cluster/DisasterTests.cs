@@ -127,6 +127,11 @@ public sealed partial class DisasterTests
                 await two.SqlAsync("INSERT INTO written VALUES (101)");
                 Assert.Equal(1L, await two.SqlAsync("SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL) WHERE data LIKE '%:101'"));
                 Assert.Contains("slot feed of", await SucceedsAsync(second, "events"), StringComparison.Ordinal);
+
+                // Patroni's way back: the slot has no consumer, and the demotion does not wait for one.
+                await second.ConfigureAsync($$$"""{"standby_cluster": {"host": "127.0.0.1", "port": {{{one.PostgresPort}}}}}""");
+                await Wait.UntilAsync("the demotion", async () => await two.TrySqlAsync("SELECT pg_is_in_recovery()") is true);
+                Assert.Contains("had no consumer", await SucceedsAsync(second, "events"), StringComparison.Ordinal);
             });
         });
     }

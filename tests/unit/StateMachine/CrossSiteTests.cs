@@ -198,7 +198,7 @@ public sealed class CrossSiteTests
     {
         TestCluster cluster = Cluster(
             """{"postgresql":{"parameters":{"wal_level":"logical"}},"slots":{"feed":{"type":"logical","database":"shop","plugin":"pgoutput"}}}""");
-        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"remote"}}""", 0));
+        cluster.Accept(OperationRules.Start(DemotionParameters.Kind, """{"host":"remote"}""", new(cluster.State, cluster.NowMs)).Command!);
         NodeView view = Primary(cluster).WithSlots([new("feed", false, "pgoutput", "shop", isActive, new(500), new(confirmed), "reserved")]);
         view = view with
         {
@@ -206,6 +206,24 @@ public sealed class CrossSiteTests
             Observed = view.Observed with { Remote = new() { Check = new(view.NowMs, isRemoteWritable, "") } },
         };
         Assert.Equal(rule, NodeDecisions.Decide(view).Rule.Id);
+    }
+
+    [Fact]
+    public void Demotion_by_configuration_waits_only_for_connected_consumers_and_names_the_other_slots()
+    {
+        TestCluster cluster = Cluster(
+            """{"postgresql":{"parameters":{"wal_level":"logical"}},"slots":{"feed":{"type":"logical","database":"shop","plugin":"pgoutput"}}}""");
+        cluster.Accept(new PatchConfig("""{"standby_cluster":{"host":"remote"}}""", 0));
+        Decision Decide(bool isActive)
+        {
+            NodeView view = Primary(cluster).WithSlots([new("feed", false, "pgoutput", "shop", isActive, new(500), new(999), "reserved")]);
+            return NodeDecisions.Decide(view with { Memory = view.Memory with { DemotionMark = (view.NowMs, new(1000)) } });
+        }
+
+        Assert.Equal("demotion.consumer", Decide(isActive: true).Rule.Id);
+        Decision absent = Decide(isActive: false);
+        Assert.Equal("demotion.stop", absent.Rule.Id);
+        Assert.Contains(new Propose(new ReportSlot(A, "feed", SlotFate.Abandoned)), absent.Effects);
     }
 
     [Fact]
