@@ -40,7 +40,8 @@ public sealed record EnrollmentResult(InspectionResponse? Inspection = null, Set
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 public sealed record InspectionRequest(
     [Doc("Addresses, as host:port, to which the node tries a TCP connection.")] IReadOnlyList<string>? Probes = null,
-    [Doc("Also query PostgreSQL and check the machine.")] bool Full = false) : IApiRequest;
+    [Doc("Also query PostgreSQL and check the machine.")] bool Full = false,
+    [Doc("Also list the clients of PostgreSQL that are connected without TLS.")] bool? PlainClients = null) : IApiRequest;
 
 /// <summary>A node's view of the cluster and of its own machine.</summary>
 public sealed record InspectionResponse(
@@ -54,7 +55,9 @@ public sealed record InspectionResponse(
     string? Leader = null,
     string? DatabaseSystemIdentifier = null,
     [Doc("Absent unless PostgreSQL was queried.")] ServerInventory? Server = null,
-    [Doc("What the node's settings need from a machine that joins.")] MachineNeeds? Needs = null);
+    [Doc("What the node's settings need from a machine that joins.")] MachineNeeds? Needs = null,
+    [Doc("The clients that are connected without TLS. Absent unless PostgreSQL was asked, and answered.")]
+    IReadOnlyList<string>? PlainClients = null);
 
 /// <summary>A registered node and its addresses.</summary>
 public sealed record NodeAddresses(
@@ -63,7 +66,8 @@ public sealed record NodeAddresses(
     string ApiUrl,
     bool Witness,
     bool Voter,
-    [Doc("host:port of PostgreSQL; absent unless it is running.")] string? PostgresAddress = null);
+    [Doc("host:port of PostgreSQL; absent unless it is running.")] string? PostgresAddress = null,
+    [Doc("Whether the node is still registered, although force-new-cluster left it out of the Raft group.")] bool LeftBehind = false);
 
 /// <summary><c>GET /config/overrides</c>.</summary>
 public sealed record OverridesResponse(IReadOnlyList<LocalOverride> Overrides);

@@ -36,18 +36,23 @@ internal static class InspectionEndpoints
         bool isReserve = state.Upgrade?.KeptReserve == snapshot.Self;
         (ServerInventory? server, Finding[] findings) =
             request.Full && api.Node is ILocalNode node ? await CheckInTimeAsync(node, isReserve, CheckLimit, cancellation) : (null, []);
+        IReadOnlyList<string>? plain = request.PlainClients == true && api.Node is ILocalNode { Postgres: { } postgres }
+            ? await PlainClients.ReadAsync(postgres, state.Members.Keys, cancellation)
+            : null;
+        string[] voters = [.. api.Node.RaftMembers.Select(static voter => voter.Address)];
         return new(
             snapshot.Self.Value, VoterAgent.Version, RuntimeInformation.OSArchitecture.ToString(), now,
-            [.. state.Peers.Values.Select(peer => AddressesOf(peer, state))], await probes, [.. findings, .. await afterFailure],
+            [.. state.Peers.Values.Select(peer => AddressesOf(peer, state, voters))], await probes, [.. findings, .. await afterFailure],
             state.Leader?.Value, state.SystemIdentifier == 0 ? null : $"{state.SystemIdentifier}", server,
-            api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null);
+            api.Node is ILocalNode local ? MachineNeeds.Of(local.Configuration, local.Postgres) : null, plain);
     }
 
-    private static NodeAddresses AddressesOf(Peer peer, ClusterState state) => new(
+    private static NodeAddresses AddressesOf(Peer peer, ClusterState state, string[] voters) => new(
         peer.Name.Value, peer.RaftAddress, peer.ApiUrl, peer.Kind == PeerKind.Witness, !peer.IsNonVoter,
         state.Members.GetValueOrDefault(peer.Name) is { Report: { State: PostgresState.Running, Host.Length: > 0 } report }
             ? new HostPort(report.Host, report.Port).ToString()
-            : null);
+            : null,
+        LeftBehind: state.Generation > 1 && !peer.IsNonVoter && voters.Length > 0 && !voters.Contains(peer.RaftAddress));
 
     internal static async Task<(ServerInventory?, Finding[])> CheckInTimeAsync(ILocalNode node, bool isReserve, TimeSpan limit, CancellationToken cancellation)
     {

@@ -73,6 +73,18 @@ internal sealed partial class Adoption
         return report;
     }
 
+    /// <summary>Names the clients without TLS, and continues only with the operator's consent. Changes nothing.</summary>
+    /// <exception cref="CliException">There are such clients, and the operator has not agreed to reject them.</exception>
+    public async Task RequireTlsConsentAsync(Machine machine, bool hasConsent, CancellationToken cancellation)
+    {
+        IReadOnlyList<string>? clients = await machine.User.RunAsync(() => PlainClients.ReadAsync(target, cancellation));
+        if (!PlainClientReport.Print("the server", clients, machine.Terminal) || hasConsent
+            || (machine.CanAsk && machine.Terminal.Confirm(PlainClientReport.Question))) return;
+        throw new CliException("--production requires TLS, and would reject the next login of these clients unless they use TLS. "
+            + "Nothing was changed. Add --reject-plain to continue. Or adopt the server without --production, "
+            + "and turn on TLS in steps with 'patroni-raft tls enable'.");
+    }
+
     /// <summary>The secrets, with role names that leave every existing password as it is.</summary>
     public async Task<SettingMap> NewSecretsAsync(CancellationToken cancellation)
     {

@@ -19,6 +19,9 @@ internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, strin
 {
     public bool IsProduction { get; init; }
 
+    /// <summary>Whether the operator agrees that the clients of an adopted server need TLS from now on.</summary>
+    public bool RejectsPlain { get; init; }
+
     public VirtualAddress? Vip { get; init; }
 }
 
@@ -125,6 +128,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         TlsState? tls = await NewTlsAsync(node, adopts, cancellation);
         node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls));
         if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
+        if (adoption is not null && request.IsProduction) await adoption.RequireTlsConsentAsync(machine, request.RejectsPlain, cancellation);
         draft.Save(SettingJson.Write(secrets));
         await machine.PrepareAsync(node, inTheWay, cancellation);
         await machine.CreateRaftLogAsync(node, formsGroup: true);

@@ -42,7 +42,8 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         if (!isNew)
         {
             RequireSameNode(file, node, token);
-            isReplaced = request.Replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
+            bool replaces = request.Replaces || (token is not null && await replacement.IsOutsideAsync(cancellation));
+            isReplaced = replaces && await replacement.PrepareAsync(service, request.Ignored, cancellation);
             if (isReplaced) node = machine.Load(file, token?.Scope);
             if (!isReplaced) terminal.Output.WriteLine($"{node.Name} is already set up in {file}.{(request.Replaces ? " It is a working member, so nothing was replaced." : "")}");
         }
@@ -85,6 +86,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
             PortOf(model.PostgresAddress) ?? NodePlan.DefaultPort, MemberChecks.Api(model).Port, PortOf(model.RaftAddress) ?? NodePlan.DefaultRaftPort);
         NodeAddresses? replaced = cluster.Predecessor(plan.Addresses, request.Replaces);
         NodeAddresses[] members = [.. cluster.Members.Where(member => member != replaced)];
+        cluster.WarnOfLeftBehind(replaced);
         RequireOwnDirectories(plan, cluster);
         ExistingServer? inTheWay = plan.Postgres is { Port: var port } ? machine.AllowStop(await machine.FindExistingAsync(port, cancellation), port, "") : null;
         MachineNeeds? inherited = request.IsWitness ? cluster.Needs?.ForWitness() : cluster.Needs;
@@ -105,7 +107,8 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
             JoinChecks.Require(late, request.Ignored, terminal, "A repetition needs no further use of the token.");
         TlsReply? tls = await Machine.FetchTlsAsync(node, members.Select(MemberChecks.Api), cancellation);
         node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls?.State));
-        if (request.Replaces) await new NodeReplacement(machine, node, [.. members.Select(MemberChecks.Api)]).ClearAsync(replaced, cancellation);
+        if (request.Replaces || replaced is not null)
+            await new NodeReplacement(machine, node, [.. members.Select(MemberChecks.Api)]).ClearAsync(replaced, cancellation);
         await machine.PrepareAsync(node, inTheWay, cancellation);
         await machine.InstallTlsAsync(node, tls?.State, tls?.Certificate);
         draft.Commit(text);

@@ -21,7 +21,8 @@ internal sealed class JoinTarget
     /// <summary>The REST API that answered.</summary>
     public Uri Api { get; }
 
-    public IReadOnlyList<NodeAddresses> Members => report.Members;
+    /// <summary>The present members.</summary>
+    public IReadOnlyList<NodeAddresses> Members => [.. report.Members.Where(static member => !member.LeftBehind)];
 
     /// <summary>The needs of the member whose settings are copied. Null if that member runs an earlier version.</summary>
     public MachineNeeds? Needs => (source ?? report).Needs;
@@ -77,16 +78,27 @@ internal sealed class JoinTarget
     /// <exception cref="CliException">There is such a member, and it is not to be replaced.</exception>
     public NodeAddresses? Predecessor(NodeAddresses node, bool replaces)
     {
-        NodeAddresses[] same = [.. Members.Where(member => member.Name == node.Name || member.RaftAddress == node.RaftAddress)];
+        NodeAddresses[] same = [.. report.Members.Where(member => member.Name == node.Name || member.RaftAddress == node.RaftAddress)];
         return same switch
         {
             [] => null,
-            [var one] when replaces => one,
+            [var one] when replaces || one.LeftBehind => one,
             [var one] => throw new CliException($"The cluster already has the member {one.Name} at {one.RaftAddress}. If that node has lost its disk, "
                 + $"add --replace. For another node, use {(one.Name == node.Name ? "--name" : "--address or other ports")}."),
             _ => throw new CliException($"The name {node.Name} and the address {node.RaftAddress} belong to different members. "
                 + "Use --name with the name of the lost member."),
         };
+    }
+
+    /// <summary>Names the nodes that <c>force-new-cluster</c> left behind. They do not delay a join, but stay registered.</summary>
+    /// <param name="replaced">The member whose place the joining node takes, or null.</param>
+    public void WarnOfLeftBehind(NodeAddresses? replaced)
+    {
+        foreach (NodeAddresses member in report.Members.Where(member => member.LeftBehind && member != replaced))
+        {
+            terminal.Error.WriteLine($"Warning: {member.Name} has not been in the Raft group since 'raft force-new-cluster'. "
+                + $"Join that machine again, or run 'patroni-raft raft remove {member.Name}' on a member.");
+        }
     }
 
     /// <summary>Refuses a data directory that holds anything but a copy of this cluster's data.</summary>

@@ -34,6 +34,32 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     /// <summary>Whether the agent asks a present member to add it. Otherwise <see cref="AddAsync"/> must.</summary>
     public bool JoinsByItself { get; private set; }
 
+    private NodeAddresses Addresses => new(
+        node.Name.Value, $"{node.Raft.SelfAddress}", node.RestApi.Url, node.IsWitness, node.Raft.IsVoter, node.Postgresql?.ConnectAddress.ToString());
+
+    /// <summary>
+    /// Whether this node has an emptied Raft directory, is no voter of the cluster, and could not join by itself. That is the state
+    /// of a former member after <c>force-new-cluster</c>. Changes nothing, and returns false if no member can tell.
+    /// </summary>
+    public async Task<bool> IsOutsideAsync(CancellationToken cancellation)
+    {
+        if (!HostChecks.IsFirstStart(node)) return false;
+        try
+        {
+            TlsReply? tls = await Machine.FetchTlsAsync(node, members, cancellation);
+            using SignedClient client = SignedClient.Of(node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls?.State)), members);
+            JoinTarget cluster = await JoinTarget.ReadAsync(new(client.Api), members, terminal, cancellation);
+            return cluster.Predecessor(Addresses, replaces: true) is { } known
+                ? known.LeftBehind
+                : !AsksOneOf(cluster.Members) || (tls is not null && !File.Exists(new TlsDirectory(node.Raft.DataDirectory).StateFile));
+        }
+        catch (CliException)
+        {
+            // The agent is started as it is, and reports what it waits for.
+            return false;
+        }
+    }
+
     /// <summary>Prepares a node that still has its configuration file. Returns false if it is a working member.</summary>
     /// <exception cref="CliException">The node cannot be replaced now.</exception>
     public async Task<bool> PrepareAsync(AgentService service, string[] ignored, CancellationToken cancellation)
@@ -52,12 +78,12 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
         using SignedClient client = SignedClient.Of(node, members);
         var inspector = new Inspector(client.Api);
         JoinTarget cluster = await JoinTarget.ReadAsync(inspector, members, terminal, cancellation);
-        var self = new NodeAddresses(
-            node.Name.Value, $"{node.Raft.SelfAddress}", node.RestApi.Url, node.IsWitness, node.Raft.IsVoter, node.Postgresql?.ConnectAddress.ToString());
+        NodeAddresses self = Addresses;
         NodeAddresses? lost = cluster.Predecessor(self, replaces: true);
         NodeAddresses[] others = [.. cluster.Members.Where(member => member != lost)];
         members.AddRange(others.Select(MemberChecks.Api).Except(members).ToList());
-        JoinsByItself = node.Raft.AsksToJoin && others.Any(member => node.Raft.Join.Any(url => url.Authority == MemberChecks.Api(member).Authority));
+        JoinsByItself = AsksOneOf(others);
+        cluster.WarnOfLeftBehind(lost);
         // Without a quorum the removal would fail, and this node's log may be needed to regain one.
         await ReadGroupAsync(client.Api, new(SilenceLimit, terminal), cancellation);
         (Installation, ServerInventory)? installed = null;
@@ -115,6 +141,9 @@ internal sealed class NodeReplacement(Machine machine, NodeConfiguration node, I
     /// <summary>Has the Raft leader add the running agent.</summary>
     public Task AddAsync(CancellationToken cancellation) =>
         ChangeAsync(HttpMethod.Post, "/raft/members", ApiJson.ToTree(new AddVoterRequest($"{node.Raft.SelfAddress}")), cancellation);
+
+    private bool AsksOneOf(IEnumerable<NodeAddresses> present) =>
+        node.Raft.AsksToJoin && present.Any(member => node.Raft.Join.Any(url => url.Authority == MemberChecks.Api(member).Authority));
 
     private void SetAside(string directory, string aside)
     {

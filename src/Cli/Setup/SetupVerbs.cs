@@ -28,7 +28,10 @@ internal static class SetupVerbs
         Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
         Option<bool> production = new("--production") { Description = "Require TLS, use quorum commit, and prepare WAL archiving" };
         Option<string?> vip = SetupOptions.Text("--vip", "CIDR", "Virtual IP address that follows the primary, such as 10.0.0.10/24");
-        var command = new Command("init", "Create a cluster with this machine as its first node") { scope, production, vip, adopt, dsn, locale };
+        Option<bool> rejectPlain = new("--reject-plain")
+        { Description = "With --adopt --production: continue although clients are connected without TLS" };
+        var command = new Command("init", "Create a cluster with this machine as its first node")
+            { scope, production, vip, adopt, dsn, rejectPlain, locale };
         options.AddTo(command);
         var source = new RepositoryOptions("--from-repo", "Restore the data from a backup repository");
         Option<string?> to = SetupOptions.Text("--to", "TIME", "With --from-repo: stop the recovery at this time (ISO 8601)");
@@ -43,7 +46,8 @@ internal static class SetupVerbs
             if (recovery is null) SetupOptions.Refuse(parsed, "without --from-repo", to, lossy);
             else SetupOptions.Refuse(parsed, "with --from-repo", adopt, locale);
             if (recovery?.Time is not null) SetupOptions.Refuse(parsed, "with --to", lossy);
-            if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn);
+            if (!parsed.GetValue(production)) SetupOptions.Refuse(parsed, "without --production", rejectPlain);
+            if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn, rejectPlain);
             else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);
             if (choices is { Start: StartMode.None, TokenFile: not null })
                 throw new CliException("--token-file cannot be used with --no-start, because only a running agent issues tokens.", 2);
@@ -51,6 +55,7 @@ internal static class SetupVerbs
             var request = new InitRequest(parsed.GetValue(scope)!, parsed.GetValue(adopt), parsed.GetValue(dsn), parsed.GetValue(locale))
             {
                 IsProduction = parsed.GetValue(production),
+                RejectsPlain = parsed.GetValue(rejectPlain),
                 Vip = parsed.GetValue(vip) is not { } text ? null : VirtualAddress.Parse(text)
                     ?? throw new CliException("--vip needs an unused address with a prefix length, such as 10.0.0.10/24.", 2),
             };

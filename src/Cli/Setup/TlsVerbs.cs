@@ -28,11 +28,20 @@ internal static class TlsVerbs
 
         show.SetAction(async (parsed, stop) => Show(await Open(parsed).ReadAsync(stop), terminal));
         rotate.SetAction((parsed, stop) => RotateAsync(Open(parsed), parsed.GetValue(finish), terminal, stop));
-        enable.SetAction((parsed, stop) =>
+        enable.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(require)) SetupOptions.Refuse(parsed, "with --require", allowPlain);
             TlsMode? wanted = parsed.GetValue(require) ? TlsMode.Required : parsed.GetValue(allowPlain) ? TlsMode.Verified : null;
-            return EnableAsync(Open(parsed), wanted, terminal, stop);
+            TlsRollout rollout = Open(parsed);
+            TlsState? state = await rollout.SurveyAsync(wanted ?? TlsMode.Verified, stop);
+            if (wanted == TlsMode.Required && state?.Mode != TlsMode.Required)
+            {
+                using SignedClient signed = client.OpenSigned(parsed);
+                // In a script, --require itself is the operator's consent.
+                if (await PlainClientReport.PrintAsync(signed, terminal, stop) && terminal.IsInteractive && !Console.IsInputRedirected
+                    && !terminal.Confirm(PlainClientReport.Question)) throw new CliException("Nothing was changed.");
+            }
+            await EnableAsync(rollout, state, wanted, terminal, stop);
         });
         return new("tls", "Manage the certificates of PostgreSQL and the REST API") { show, enable, rotate };
     }
@@ -41,9 +50,9 @@ internal static class TlsVerbs
     /// A libpq connection string. A lost host sends no reset, so without the timeouts a client would wait for TCP's
     /// retransmissions long after the failover. None of them cancels a commit.
     /// </summary>
-    public static string ConnectionString(string hosts, string ports) =>
+    public static string ConnectionString(string hosts, string ports, string tls = "sslmode=verify-full sslrootcert=ca.crt") =>
         $"host={hosts} port={ports} target_session_attrs=read-write "
-        + "connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000 sslmode=verify-full sslrootcert=ca.crt";
+        + $"connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000 {tls}";
 
     private static void Show(TlsReply cluster, Terminal terminal)
     {
@@ -55,14 +64,15 @@ internal static class TlsVerbs
 
         terminal.Output.Write(state.Roots());
         terminal.Error.WriteLine(cluster.HasOwnCertificate
-            ? "PostgreSQL has its own certificates, so this CA is only for the REST API."
+            ? "PostgreSQL has its own certificates, so this CA is only for the REST API. Connect with:\n"
+                + $"  {ConnectionString(hosts, ports, "sslmode=require")}\n"
+                + "That encrypts, but does not verify the server. For sslmode=verify-full, use the CA of your own certificates."
             : $"Save the CA as ca.crt on each client, and connect with:\n  {ConnectionString(hosts, ports)}");
         if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
     }
 
-    private static async Task EnableAsync(TlsRollout rollout, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
+    private static async Task EnableAsync(TlsRollout rollout, TlsState? state, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
     {
-        TlsState? state = await rollout.SurveyAsync(wanted ?? TlsMode.Verified, cancellation);
         TlsMode goal = wanted ?? (state?.Mode == TlsMode.Required ? TlsMode.Required : TlsMode.Verified);
 
         // The way back must not wait for a requirement that a member cannot meet.

@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+using Npgsql;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Setup;
@@ -52,6 +54,36 @@ public sealed class ProductionInitTests
         await TlsClients.SaveRootsAsync(cluster, node);
         Assert.Equal("1\n", (await TlsClients.PsqlAsync(node, TlsClients.Verified(node))).Output);
         await Wait.UntilAsync("the refusal", async () => (await TlsClients.PsqlAsync(node, "sslmode=disable")).Error.Contains("rejects", StringComparison.Ordinal));
+    });
+
+    [Fact]
+    public Task Adoption_names_clients_without_TLS_and_prints_a_connection_string_for_a_self_signed_certificate() =>
+        SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode node = cluster["n1"];
+        (string certificate, string key) = ($"{cluster.Root}/snakeoil.pem", $"{cluster.Root}/snakeoil.key");
+        await Shell.MustAsync("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=elsewhere", "-out", certificate, "-keyout", key);
+        await Shell.MustAsync($"{Product.PostgresBinaries}/initdb", "-D", node.Data, "-U", "postgres", "-N", "--auth=trust");
+        await File.AppendAllTextAsync($"{node.Data}/postgresql.conf",
+            $"port = {node.Port}\nunix_socket_directories = '{cluster.Root}'\nssl = on\nssl_cert_file = '{certificate}'\nssl_key_file = '{key}'\n");
+        await Shell.MustAsync($"{Product.PostgresBinaries}/pg_ctl", "-D", node.Data, "-l", $"{cluster.Root}/server.log", "-w", "start");
+        await using var shop = new NpgsqlConnection(
+            $"Host=127.0.0.1;Port={node.Port};Username=postgres;SSL Mode=Disable;Application Name=shop;Pooling=false");
+        await shop.OpenAsync();
+        string[] init = ["init", "main", "--adopt", "--production", "--dsn", $"host={cluster.Root} port={node.Port} user=postgres", .. node.WitnessOptions];
+
+        await cluster.RefusedAsync("user postgres from 127.0.0.1, database postgres, application shop", init);
+        Assert.False(File.Exists(node.File));
+        Assert.Equal("0\n", (await Shell.RunAsync($"{Product.PostgresBinaries}/psql",
+            [$"host=127.0.0.1 port={node.Port} user=postgres sslmode=disable", "-XAtc", "SELECT count(*) FROM pg_roles WHERE rolname = 'replicator'"])).Output);
+
+        await cluster.MustAsync([.. init, "--reject-plain"]);
+        string printed = Regex.Match((await cluster.MustAsync("tls", "show", "-c", node.File)).Error, "host=.*").Value;
+        Assert.Equal("t\n", (await Shell.RunAsync($"{Product.PostgresBinaries}/psql",
+            [$"{printed} user=postgres", "-XAtc", "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"])).Output);
+
+        await cluster.MustAsync("tls", "enable", "--allow-plain", "-c", node.File);
+        Assert.Contains("application shop", (await cluster.MustAsync("tls", "enable", "--require", "-c", node.File)).Error);
     });
 
     [Fact]
