@@ -171,6 +171,8 @@ public sealed partial class ActionExecutor
 
     private async Task<ActionOutcome> StartStandbyAsync(StartStandbyAction start, ActionContext context, CancellationToken cancellation)
     {
+        if (start.KeepsUnloggedTables && UnloggedTables.ExistIn(instance.Settings.DataDir))
+            return new("a read-only start would empty the unlogged tables, so PostgreSQL stays stopped until a majority of the voters runs");
         await ArchiveEndAsync(context, cancellation);
         Note(start.Mark, OfPresentLife(context));
         ConfiguredRole.Standby role = await StandbyAsync(start.Upstream, context, cancellation);

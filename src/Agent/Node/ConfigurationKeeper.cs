@@ -150,7 +150,7 @@ internal sealed partial class ConfigurationKeeper
         if (state.SystemIdentifier != 0 || seen.Data is not PresentData) return (written, null);
         (string? cached, ConfigurationProblem? problem) = DynamicConfigurationCache.Read(instance.Settings.DataDir);
         if (cached is not null && seen.Server is ServerStopped) cached = WithRemotePrimary(cached, written);
-        return (cached is null ? written : DynamicConfiguration.Patch(cached, """{"pause": null}""") ?? cached, problem is null ? null
+        return (cached is null ? written : DynamicConfiguration.Patch(cached, """{"pause": null, "cluster_stopped": null}""") ?? cached, problem is null ? null
             : $"the dynamic configuration saved in the data directory is invalid: {problem}; correct "
                 + $"{DynamicConfigurationCache.FileName}, or remove that file to use bootstrap.dcs");
     }

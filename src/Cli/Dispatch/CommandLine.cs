@@ -101,6 +101,7 @@ public static class CommandLine
         InformationVerbs.AddTo(root, client, terminal);
         QueryVerb.AddTo(root, client, terminal);
         PauseVerbs.AddTo(root, client, terminal);
+        ClusterStopVerbs.AddTo(root, client, terminal);
         ExplainVerb.AddTo(root, client, terminal);
         EventsVerb.AddTo(root, client, terminal);
         SlotVerbs.AddTo(root, client, terminal);

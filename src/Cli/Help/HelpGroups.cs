@@ -15,6 +15,7 @@ internal static class HelpGroups
         ("Control failover", ["switchover", "failover", "pause", "resume"]),
         ("Test failover on this machine", ["sandbox"]),
         ("Maintain members", ["restart", "restart-agent", "reinit", "upgrade", "operation", "maintenance", "fence", "unfence", "flush"]),
+        ("Stop and start the whole cluster", ["stop-cluster", "start-cluster"]),
         ("Manage the Raft group and the cluster state", ["raft", "remove"]),
         ("Recover from a disaster", ["backup", "restore", "dr", "demote-cluster", "promote-cluster"]),
     ];

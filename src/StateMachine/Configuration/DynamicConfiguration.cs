@@ -106,6 +106,9 @@ public sealed record DynamicConfiguration
     /// <summary>No automatic failover.</summary>
     public bool Pause { get; private init; }
 
+    /// <summary>Whether PostgreSQL stays stopped on all members, while the leader keeps its lease.</summary>
+    public bool ClusterStopped { get; private init; }
+
     /// <summary>How long the slot of an absent member is kept.</summary>
     public long MemberSlotsTtlMs { get; private init; } = 1_800_000;
 
@@ -231,6 +234,7 @@ public sealed record DynamicConfiguration
             FailsafeMode = SettingReader.Boolean(d["failsafe_mode"]) ?? false,
             CheckTimeline = SettingReader.Boolean(d["check_timeline"]) ?? false,
             Pause = SettingReader.Boolean(d["pause"]) ?? false,
+            ClusterStopped = SettingReader.Boolean(d["cluster_stopped"]) ?? false,
             MemberSlotsTtlMs = SettingReader.Milliseconds(d["member_slots_ttl"]) ?? 1_800_000,
             Remote = remote,
             PermanentSlots = PermanentSlot.Read(

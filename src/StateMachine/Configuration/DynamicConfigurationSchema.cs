@@ -70,6 +70,8 @@ public static class DynamicConfigurationSchema
             Of("failsafe_mode", SettingType.Boolean, "Keep the primary running without a Raft quorum while all members confirm its leadership.", "off", Dynamic),
             Of("check_timeline", SettingType.Boolean, "Never elect a member automatically that has not reached the latest timeline.", "off", Dynamic),
             Of("pause", SettingType.Boolean, "Cluster pause: disables automatic failover.", "off", Dynamic),
+            Of("cluster_stopped", SettingType.Boolean,
+                "Keep PostgreSQL stopped on all members, without a failover. Set by stop-cluster, and removed by start-cluster.", "off", Dynamic),
             Section("standby_cluster", "Follow a primary outside this cluster.",
             [
                 Of("host", SettingType.Text, "Host of the remote primary. With a comma-separated list, the standby leader follows the writable host.", places: Dynamic),

@@ -35,7 +35,7 @@ public static class RoutineProposals
         DynamicConfiguration settings = view.State.Settings;
         bool first = memory.ProposedEpoch != lease.Epoch;
         // In pause a lease needs no renewals while something runs that may write; an instance that is stopped needs no such protection.
-        bool unbounded = settings.Pause && view.Server is not ServerStopped;
+        bool unbounded = (settings.Pause && view.Server is not ServerStopped) || ClusterStopDecisions.KeepsLease(view);
         // What was proposed before the clock may have stood still proves nothing; the pause is for clocks that are set again and again.
         bool doubted = memory.RenewedAtMs < view.LeaseDoubtedSinceMs && view.NowMs - memory.RenewedAtMs >= DoubtIntervalMs;
         // The last one did not get into the log, and nobody tries it any more: there may be a quorum again.

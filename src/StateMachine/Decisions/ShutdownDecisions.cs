@@ -42,6 +42,13 @@ internal static class ShutdownDecisions
             return StopThenEnd(view, NodeRule.ShutdownStandby, "the agent is shutting down");
         // It is never renewed again, so there is nothing to wait for before it is given up.
         if (lease.Epoch.Generation != view.State.Generation) return LeaseDecisions.OfFormerGeneration(view, lease);
+        if (ClusterStopDecisions.KeepsLease(view))
+        {
+            return lease.Unbounded
+                ? StopThenEnd(view, NodeRule.ShutdownStandby, "the agent is shutting down; this member stays the leader of the stopped cluster")
+                : Decision.Wait(NodeRule.PauseAwaitUnbounded,
+                    "the cluster is stopped; the agent exits as soon as the Raft log records the lease as non-expiring");
+        }
         if (view.State.Settings.Pause) return LeaveAlone(view);
         if (view.Server is not ServerStopped && StallRules.Hangs(view))
             return Decision.Do(NodeRule.StallFence, $"the agent is shutting down, and {StallRules.Describe(view)}; killing PostgreSQL, because a clean shutdown would hang", new Fence());
@@ -49,6 +56,12 @@ internal static class ShutdownDecisions
             return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; stopping PostgreSQL cleanly before releasing the lease",
                 new RunAction(new StopAction(true)));
         if (view.Memory.Lease.Keeper.RenewedEpoch != lease.Epoch) return LeaseDecisions.FirstRenewal();
+        // A release that finds no quorum now could be committed when the cluster starts again, and would force an election then.
+        if (QuorumDecisions.IsMajorityStopped(view.State, witnessesRun: true) && view.Observed.Raft.Timers.LeaseAtMs <= view.Observed.Agent.ShutdownAtMs)
+        {
+            return Decision.Wait(NodeRule.LeaseFirstRenewal,
+                "PostgreSQL is stopped, and so are most other members; the agent exits after the next lease renewal, or when the lease expires");
+        }
         return SyncDecisions.WidenSetAgain(view, lease) ?? Decision.Do(NodeRule.ShutdownRelease, "the agent is shutting down; releasing the lease now that PostgreSQL has stopped",
             new GiveAway(new ReleaseLeader(lease.Epoch, view.Self, VacancyReason.Shutdown, $"{view.Self} was shut down", LeaseDecisions.ShutdownLsn(view), null)));
     }

@@ -48,6 +48,8 @@ public sealed record StartStandbyAction(NodeName? Upstream) : NodeAction
 {
     /// <summary>What is marked first; null where nothing is received.</summary>
     public FollowMark? Mark { get; init; }
+    /// <summary>Whether the start is refused if there are unlogged tables, which PostgreSQL empties when it starts as a standby.</summary>
+    public bool KeepsUnloggedTables { get; init; }
     /// <inheritdoc/>
     public override ActionKind Kind => ActionKind.StartStandby;
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Actions;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Observations;
@@ -7,7 +8,7 @@ using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.StateMachine.Lease;
 
-/// <summary>Decides what the recorded primary does after its lease expired without a Raft quorum.</summary>
+/// <summary>Decides what the recorded primary does when its lease ends without a Raft quorum.</summary>
 internal static class QuorumDecisions
 {
     private const string NoQuorum = "the Raft group has no quorum, so the lease cannot be renewed";
@@ -19,6 +20,50 @@ internal static class QuorumDecisions
     private static bool IsRecordedPrimary(NodeObservation world) =>
         world is { StateIsCurrent: true, State: { IsStandbyCluster: false, Settings.Pause: false, Leadership: Led led } }
         && led.Lease.Holder == world.Self && led.Lease.Epoch.Generation == world.State.Generation;
+
+    /// <summary>Whether a member has reported a clean stop, and the voters that may still run are no majority.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="witnessesRun">Whether witnesses count as running. A witness does not report its stop.</param>
+    internal static bool IsMajorityStopped(ClusterState state, bool witnessesRun)
+    {
+        Peer[] voters = [.. state.Peers.Values.Where(static peer => !peer.IsNonVoter)];
+        bool HasStopped(Peer peer) => peer.Name != state.Leader
+            && state.Members.GetValueOrDefault(peer.Name) is { Fence: null, Report.State: PostgresState.Stopping or PostgresState.Stopped };
+        bool MayRun(Peer peer) => peer.Kind == PeerKind.Witness
+            ? witnessesRun
+            : !HasStopped(peer) && state.Members.GetValueOrDefault(peer.Name)?.Presence != MemberPresence.Silent;
+        return voters.Any(HasStopped) && voters.Count(MayRun) <= voters.Length / 2;
+    }
+
+    /// <summary>
+    /// When the primary begins a clean shutdown unless its lease is renewed first, CLOCK_BOOTTIME milliseconds. Null unless stopped
+    /// members explain a lost quorum: after any other loss, the primary uses its whole lease to outlast the fault.
+    /// </summary>
+    internal static long? StopAtMs(NodeView view)
+    {
+        if (!IsRecordedPrimary(view.Observed) || view.Lease is not { Unbounded: false } held || held.Epoch != view.State.Lease!.Epoch
+            || !IsMajorityStopped(view.State, witnessesRun: false)) return null;
+        DynamicConfiguration settings = view.State.Settings;
+        long ttlMs = Math.Min(settings.TtlMs, view.State.Lease.TtlMs);
+        return held.FenceStartMs - Math.Clamp((LeaseTimings.UsableMs(ttlMs) - settings.RenewalIntervalMs) / 2, 0, ttlMs / 3);
+    }
+
+    /// <summary>
+    /// Stops the primary cleanly while its lease lasts, because automatic fencing causes crash recovery and empties unlogged tables.
+    /// A shutdown that takes longer is still fenced.
+    /// </summary>
+    internal static Decision? StopInTime(NodeView view)
+    {
+        if (!(view.NowMs >= StopAtMs(view)) || !view.Lease!.Permits(view.NowMs)) return null;
+        const string Cause = $"other members were stopped, and {NoQuorum}";
+        return view.Server switch
+        {
+            PrimaryServer => Decision.Do(NodeRule.QuorumStop, $"{Cause}; stopping PostgreSQL cleanly before the lease ends",
+                new RunAction(new StopAction(false))),
+            ServerStopped => Decision.Wait(NodeRule.QuorumLost, $"{Cause}; PostgreSQL starts when a majority of the voters is connected again"),
+            _ => null,
+        };
+    }
 
     /// <summary>
     /// A server that was started as a standby needs an election and a new timeline to accept writes again. The agent therefore waits for
@@ -41,7 +86,8 @@ internal static class QuorumDecisions
         {
             ServerStopped when RetryRules.TooSoonHere(view, ActionKind.StartStandby) =>
                 Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}, and PostgreSQL does not start read-only: {RetryRules.WhyLater(view, ActionKind.StartStandby)}"),
-            ServerStopped => Decision.Do(NodeRule.QuorumStartReadOnly, $"{NoQuorum}; restarting PostgreSQL read-only", new RunAction(new StartStandbyAction(null))),
+            ServerStopped => Decision.Do(NodeRule.QuorumStartReadOnly, $"{NoQuorum}; restarting PostgreSQL read-only",
+                new RunAction(new StartStandbyAction(null) { KeepsUnloggedTables = data is { ShutDownCleanly: true, IsStandby: false } })),
             StandbyServer => Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}; PostgreSQL runs read-only, and {Next}"),
             _ => Decision.Wait(NodeRule.QuorumLost, $"{NoQuorum}; {Next}"),
         };

@@ -48,7 +48,7 @@ public static class Takeover
     /// <summary>Why no member could replace a working leader, or null. A pause and a cluster of one member have their own warnings.</summary>
     public static MemberProblem? Problem(ClusterState state)
     {
-        if (state is not { Leadership: Led, Settings.Pause: false, Members.Count: > 1 }) return null;
+        if (state is not { Leadership: Led, Settings: { Pause: false, ClusterStopped: false }, Members.Count: > 1 }) return null;
         TakeoverAssessment now = Assess(state, TakeoverPurpose.AutomaticFailover);
         // Under load, the age of a report alone can look like lag.
         if (now.Best(ObstacleKind.Lag) is not null) return null;

@@ -64,7 +64,7 @@ public static class Situations
     }
 
     private static string WithoutQuorum(ClusterState state, LeaderLease lease) => lease.Unbounded
-        ? "whose lease does not expire because of a cluster pause"
+        ? "whose lease does not expire because the cluster was paused or stopped"
         : "which cannot accept writes after its lease expires" + (state.FailsafeTopology.IsEmpty ? "" : ", unless failsafe mode keeps the primary");
 
     private static (SituationKind, string) WhenOverdue(
@@ -83,7 +83,9 @@ public static class Situations
         // A leader in trouble may give up a lease that it still renews.
         bool isTroubled = state.Members.GetValueOrDefault(lease.Holder) is { Report.Note.Length: > 0 }
             || state.Members.Values.Any(static member => member.Report.CannotReachLeader);
-        if (lease.Unbounded)
+        if (state.Settings.ClusterStopped)
+            reasons.Add($"the cluster is stopped: {lease.Holder} stays the leader, and starts again when you run 'patroni-raft start-cluster'");
+        else if (lease.Unbounded)
             reasons.Add(state.Settings.Pause
                 ? $"the cluster is paused and the lease of {lease.Holder} does not expire: there is no automatic failover until you run 'patroni-raft resume'"
                 : $"the cluster was resumed, but {lease.Holder} still has the non-expiring lease of the cluster pause. "

@@ -243,6 +243,7 @@ public sealed partial class NodeCore
         if (ClientRules.NextMs(view) is { } clients) At(clients);
         if (next.Task is { IsOpen: true, Task.State: TaskState.Pending }) At(now + OperationRules.LookMs);
         if (seen.Raft.LeadsGroup && state.Operation is not null) At(now + OperationRules.PlanMs);
+        if (QuorumDecisions.StopAtMs(view) is { } stop && stop > now) At(stop);
         if (next.Lease.Keeper.IsInDoubt) At(now + DoubtIntervalMs);
         if (next.Lease.Keeper.Held is { Unbounded: false } held && held.FenceStartMs > now) At(held.FenceStartMs);
         AtUnix(state.Handover?.ScheduledAtUnixMs);

@@ -57,6 +57,7 @@ public sealed class NodeRule
     internal static readonly NodeRule InitFailed = new("init.failed", RuleKind.Trouble);
     internal static readonly NodeRule LeaderApplyFirst = new("leader.apply-first", RuleKind.Trouble);
     internal static readonly NodeRule LeaderUnresponsive = new("leader.unresponsive", RuleKind.Trouble);
+    internal static readonly NodeRule OperatorClusterStopped = new("operator.cluster-stopped", RuleKind.Trouble);
     internal static readonly NodeRule PauseDiverged = new("pause.diverged", RuleKind.Trouble);
     internal static readonly NodeRule PauseLowLimits = new("pause.low-limits", RuleKind.Trouble);
     internal static readonly NodeRule PauseParallelPrimary = new("pause.parallel-primary", RuleKind.Trouble);
@@ -214,6 +215,7 @@ public sealed class NodeRule
     internal static readonly NodeRule ShutdownUnheard = new("shutdown.unheard", RuleKind.Routine);
     internal static readonly NodeRule ShutdownWithdraw = new("shutdown.withdraw", RuleKind.Routine);
     internal static readonly NodeRule QuorumBack = new("quorum.back", RuleKind.Routine);
+    internal static readonly NodeRule QuorumStop = new("quorum.stop", RuleKind.Routine);
     internal static readonly NodeRule QuorumStartReadOnly = new("quorum.start-read-only", RuleKind.Routine);
     internal static readonly NodeRule StandbyFence = new("standby.fence", RuleKind.Routine);
     internal static readonly NodeRule StandbyFindRemote = new("standby.find-remote", RuleKind.Routine);

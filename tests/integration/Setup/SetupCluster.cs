@@ -44,17 +44,30 @@ internal sealed class SetupNode(string root, string name)
     public void Edit(string json) =>
         System.IO.File.WriteAllText(File, SettingJson.Write(ConfigurationFiles.Read(File, [])!.Merge(SettingJson.ParseObject(json, [])!)));
 
+    /// <summary>Starts the agent, as its service would.</summary>
+    public void Start() => Product.StartLogged(root, File + ".log", "run", File).Dispose();
+
+    /// <summary>Stops the agent as its service would, and waits for its exit.</summary>
+    public async Task StopAsync()
+    {
+        foreach (int id in Agents()) ProcessControl.Signal(id, ProcessControl.SigTerm);
+        await Wait.UntilAsync($"the agent of {name} to exit", () => Agents().Count == 0);
+    }
+
     /// <summary>Kills the agent, the guard and PostgreSQL.</summary>
     public async Task CrashAsync()
     {
         await Wait.UntilAsync($"the agent of {name} to end", () =>
         {
-            List<int> agents = ProcessControl.Where(id => System.IO.File.ReadAllText($"/proc/{id}/cmdline").Contains($"\0{File}\0", StringComparison.Ordinal));
+            List<int> agents = Agents();
             foreach (int id in agents.Concat(ProcessControl.GuardsOf(Data))) ProcessControl.Signal(id, ProcessControl.SigKill);
             return agents.Count == 0;
         });
         ProcessControl.KillAllIn(Data);
     }
+
+    private List<int> Agents() =>
+        ProcessControl.Where(id => System.IO.File.ReadAllText($"/proc/{id}/cmdline").Contains($"\0{File}\0", StringComparison.Ordinal));
 }
 
 /// <summary>Machines for <c>init</c> and <c>join</c>. Without systemd, their agents run in the background.</summary>

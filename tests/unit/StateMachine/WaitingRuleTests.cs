@@ -35,7 +35,7 @@ public sealed partial class WaitingRuleTests
         "quorum.lost", "raft.superseded", "recovery.restore-hangs", "rejoin.diverged", "rejoin.no-source", "rejoin.turn",
         "rejoin.wait-checkpoint", "resume.holder-unreachable", "reverted.leave-set", "standby.cut-off", "standby.diverged",
         "standby.other-system", "standby.slot", "standby.unrecorded", "standby.wal-removed", "upgrade.reserve", "upgrade.switch-failed",
-        "upgrade.archive", "disk.wait",
+        "upgrade.archive", "disk.wait", "operator.cluster-stopped",
     ];
 
     /// <summary>The limit or the report lies outside of this node's decisions.</summary>
