@@ -47,6 +47,7 @@ nav:
       - topologies.md
       - sites.md
       - stalls.md
+      - rehearsals.md
       - data-protection.md
       - glossary.md
   - How-to guides:

@@ -27,6 +27,8 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
+    private readonly RehearsalMonitor rehearsals = new(parts.Instance, parts.Configuration.TakeAgain, parts.Ending);
+    private readonly BootstrapEditTracker bootstrapEdits = new();
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
     private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
 
@@ -53,6 +55,9 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         long? shutdownAtMs = parts.Requests.ShutdownAtMs;
         string? watchdogProblem = parts.Watchdog.Problem(state.Settings, now);
         (string bootstrapConfig, string? configProblem) = parts.Configuration.BootstrapConfig(state, seen);
+        RehearsalObservation rehearsed =
+            rehearsals.Look(seen, state, upstream, isBusy: underWay is not null || isOutdated || !applied.IsCurrent, parts.Ports.Latest);
+        MemberReport report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null);
         return new()
         {
             Self = voter.Self,
@@ -63,7 +68,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             Data = seen.Data,
             Server = seen.Server,
             Traits = Traits(node, seen),
-            Report = Report(node, seen, upstream, watchdogFailed: watchdogProblem is not null),
+            Report = report with { TagsJson = MemberTags.WithRejectedBy(report.TagsJson, RehearsalRules.RejectedBy(state, rehearsed.Failures)) },
             Poolers = parts.Poolers.Work,
             Archive = parts.Backlog.Latest,
             Upgrade = parts.Upgrades.Observe(seen.ProgramVersion),
@@ -122,6 +127,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
                 PortProbe = parts.Ports.Latest,
                 Sender = seen.Sender,
                 Collations = collations.Look(seen, state, isBusy: underWay is not null || isOutdated),
+                Rehearsals = rehearsed,
                 RejectedSettings = parts.Instance.Former is { } former && former.AreWanted(parts.Instance.Settings) ? former.ToString() : null,
             },
             Bootstrap = new()
@@ -219,7 +225,9 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         new(ProblemCodes.Certificate, voter.Certificates.Trouble),
         new(ProblemCodes.VotePending, voter.Votes.Problem),
         ReplicationCapacity.Problem(voter.Cluster.Current.State, voter.Self),
-        voter.Jobs.Problem);
+        voter.Jobs.Problem,
+        bootstrapEdits.Observe(voter.Configuration.Current.Bootstrap.DynamicJson,
+            voter.Cluster.Current.State is { SystemIdentifier: not 0 } initialized ? initialized.Config.Json : null));
 
     private bool ListensAsConfigured(InstanceStatus status) => voter.Configuration.Current.Postgresql is { } postgres
         && status.Port == postgres.Port && status.ListenAddresses.Split(',', StringSplitOptions.TrimEntries).SequenceEqual(postgres.ListenHosts);

@@ -1,6 +1,7 @@
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Rehearsals;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Setup;
@@ -16,6 +17,9 @@ public sealed record MachineNeeds(IReadOnlyDictionary<string, string> Programs, 
 
     /// <summary>The first virtual IP. A joining machine finds its own interface by this address.</summary>
     public string? VipAddress { get; init; }
+
+    /// <summary>The directory of the WAL archive in a mounted backup repository.</summary>
+    public string? ArchiveDirectory { get; init; }
 
     /// <summary>The needs of a node. Without the settings in effect, only its file counts.</summary>
     public static MachineNeeds Of(NodeConfiguration node, PostgresSettings? settings = null)
@@ -35,6 +39,7 @@ public sealed record MachineNeeds(IReadOnlyDictionary<string, string> Programs, 
             hosts.Any(static host => host is "*" or "::") ? "*" : hosts.FirstOrDefault(static host => host == "0.0.0.0"))
         {
             VipAddress = node.Vip.Addresses.FirstOrDefault()?.ToString(),
+            ArchiveDirectory = settings.Repository is { } repository ? RepositoryRehearsal.ArchiveDirectory(repository) : null,
         };
     }
 

@@ -1,4 +1,5 @@
 using Patroni.Raft.Api.Documents;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -50,6 +51,7 @@ internal static class HealthRules
     {
         if (view.Role != PostgresRole.Replica || !view.IsRunning || view.Known.NoLoadBalance || view.IsSetAside || view.Snapshot.IsRemoved) return false;
         if (view.IsStandbyCluster && view.Snapshot.HoldsLease(nowMs)) return false;
+        if (RehearsalRules.LoginsFail(view.Snapshot.Report)) return false;
         if (view.Snapshot.DataDisk.State == DiskState.Full && !HasRoomToStream(view)) return false;
         if (query.ReplicationState is { } wanted && !string.Equals(wanted, view.ReplicationState, StringComparison.Ordinal)) return false;
         return query.LagBytes is not { } limit || view.Answers && !view.Snapshot.IsLagUnknown && Lag(view, view.Replayed) <= limit;
@@ -83,6 +85,7 @@ internal static class HealthRules
         // Patroni asks only for the leader key. A PodDisruptionBudget would then count a stopped primary as available.
         if (view.Snapshot.HoldsLease(nowMs)) return view.Snapshot.Report.State == PostgresState.Running;
         if (!view.IsRunning || view.ReplicationState != "streaming" || view.IsSetAside || view.Snapshot.IsRemoved) return false;
+        if (RehearsalRules.LoginsFail(view.Snapshot.Report)) return false;
         if (query.LagBytes is not null && view.Snapshot.IsLagUnknown) return false;
         long limit = query.LagBytes ?? view.State.Settings.MaximumLagOnFailover;
         return Lag(view, query.ModeWrite ? view.Received : view.Replayed) <= limit;

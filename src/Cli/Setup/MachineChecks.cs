@@ -2,6 +2,7 @@ using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Processes;
+using Patroni.Raft.Postgres.Rehearsals;
 using static Patroni.Raft.Agent.Setup.Finding;
 
 namespace Patroni.Raft.Cli.Setup;
@@ -24,6 +25,8 @@ internal sealed class MachineChecks(Machine machine, AgentService service)
             if (Executable.WhyNotRun(program) is { } reason) yield return new(Programs, Failed, $"{key}: {reason}; install the program on this machine");
         if (needs.VipInterface is { } name && HostNetwork.WhyNoInterface(name) is { } absent)
             yield return new("vip", Failed, $"vip.interface: {absent}. For another interface, add the node with its own file, as in docs/membership.md");
+        if (needs.ArchiveDirectory is { } archive && RepositoryRehearsal.WhyNotMounted(archive) is { } unmounted)
+            yield return new("repository", Warning, $"this node could not archive WAL as a primary: {unmounted}");
         // With --no-start, the operator's own service manager may still grant the rights.
         string status = machine.Choices.Start == StartMode.None ? Warning : Failed;
         if (lacksCapabilities)

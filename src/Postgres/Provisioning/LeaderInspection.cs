@@ -66,7 +66,7 @@ public sealed record LeaderInspection(ulong SystemIdentifier, bool InRecovery, T
     internal static bool IsTimeout(Exception failure) => failure is { InnerException: TimeoutException } || failure.GetBaseException()
         is TimeoutException or SocketException { SocketErrorCode: SocketError.TimedOut } or PostgresException { SqlState: PostgresErrorCodes.QueryCanceled };
 
-    private static async Task<(string[] Functions, string? Advice)> MissingPrivilegesAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    internal static async Task<(string[] Functions, string? Advice)> MissingPrivilegesAsync(NpgsqlConnection connection, CancellationToken cancellation)
     {
         string needed = string.Join(", ", Users.RewindFunctions.Select(static function => $"('pg_catalog.{function}')"));
         await using NpgsqlCommand command = new($"""

@@ -70,6 +70,7 @@ internal static class RewindChecks
             failure => isUnreadable = failure is PostgresException { Routine: "read_binary_file" or "ReadDirExtended" }, cancellation);
         if (isUnreadable) return $"the source's files cannot be read ({error}); make them readable for PostgreSQL or move them out of its data directory";
         if (source is null || mapsTablespaces) return null;
+        if (InnerTablespaces.Describe(source.Values.Select(static file => file.TablespaceLocation), settings.DataDir) is { } inner) return inner;
         foreach (string location in source.Values.Select(static file => file.TablespaceLocation).Where(Path.IsPathRooted))
             if (DirectoryAccess.WhyNotWritten(location) is { } denied) return $"the source has a tablespace in {location}, but {denied}";
         // A base backup omits unlogged and temporary relations, and does not follow a link at the top.

@@ -218,11 +218,12 @@ internal sealed class StatusSession : IAsyncDisposable
         ) s WHERE pg_catalog.lower(s.setting) IN ('off', 'false', 'no', '0', 'local') ORDER BY s.who COLLATE "C" LIMIT 20
         """;
 
+    // The login rehearsal of another agent is no replication client.
     private static readonly string Replication = $"""
         SELECT {CatalogNames.Bytes("usename::text")}, application_name, host(client_addr), state, sync_state, sync_priority, sent_lsn::text, flush_lsn::text, replay_lsn::text,
           write_lsn::text, (SELECT a.pid FROM pg_catalog.pg_stat_get_activity(r.pid) a WHERE a.datid IS NOT NULL),
           (SELECT s.slot_name::text FROM pg_catalog.pg_get_replication_slots() s WHERE s.active_pid = r.pid LIMIT 1)
-        FROM pg_catalog.pg_stat_replication r ORDER BY application_name, pid
+        FROM pg_catalog.pg_stat_replication r WHERE (application_name, state) IS DISTINCT FROM ('Patroni.Raft', 'startup') ORDER BY application_name, pid
         """;
 
     private static string Slots(int major) => $"""

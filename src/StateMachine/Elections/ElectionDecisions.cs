@@ -29,6 +29,7 @@ internal static class ElectionDecisions
         AwaitPromotionRetry,
         static (view, _) => KeepFailsafePromise(view),
         StayOutInPause,
+        static (view, _) => BrokenLoginDecisions.Restart(view),
         static (view, _) => RecoveryDecisions.ResumeArchive(view, null),
         AwaitArchivedTimeline,
         RaceBackoff,
@@ -67,6 +68,7 @@ internal static class ElectionDecisions
     {
         if (view.Memory.Disks.IsTroubled) return view.Memory.Disks.Reason;
         if (view.Server is StandbyServer { LowLimits.Length: > 0 } low) return RecoveryDecisions.WhyReplayWaits(low);
+        if (BrokenLoginDecisions.IsRestartDue(view)) return "all new logins fail, so PostgreSQL restarts first";
         bool mayLead = PriorityOf(view) > 0;
         if (mayLead != stand.FailoverPriority > 0)
             return mayLead ? "the member has become eligible for promotion" : FencingDecisions.WhyUnprotected(view) ?? "nofailover is set";

@@ -30,6 +30,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The codes of the node's security warnings: a key that no tag of a user has.</summary>
     public const string WarningsKey = "$warnings";
 
+    /// <summary>See <see cref="RejectedBy"/>. Never set below feature level 9.</summary>
+    public const string RejectedByKey = "$rejected_by";
+
     private static readonly ConditionalWeakTable<MemberReport, MemberTags> Cache = [];
 
     /// <summary>Data center, zone or region that the node runs in (<c>site</c>); null when it does not say.</summary>
@@ -50,6 +53,9 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The codes of the node's security warnings, separated by blanks; null when it has none.</summary>
     public string? Warnings { get; init; }
 
+    /// <summary>The members that reject the node's replication login, one in each line; null when none does.</summary>
+    public string? RejectedBy { get; init; }
+
     /// <summary>No tags.</summary>
     public static MemberTags None { get; } = new(1, false, false, false, false, null);
 
@@ -57,12 +63,13 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     public static MemberTags Of(MemberReport report) => Cache.GetValue(report, static r => Read(r.TagsJson));
 
     /// <summary>Whether a key among the tags is the agent's own word, and no tag of a user.</summary>
-    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey;
+    public static bool IsAgents(string key) => key is SiteKey or UnreadyFeedsKey or VipKey or WarningsKey or CopyTurnKey or RejectedByKey;
 
     /// <summary>The tags without what the agent adds, as their user wrote them.</summary>
     public static string OwnJson(string json) =>
         json.Contains("\"$", StringComparison.Ordinal) && SettingJson.ParseObject(json, new List<ConfigurationProblem>()) is { } tags
-            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey))
+            ? SettingJson.Write(tags.Without(SiteKey).Without(UnreadyFeedsKey).Without(VipKey).Without(WarningsKey).Without(CopyTurnKey)
+                .Without(RejectedByKey))
             : json;
 
     /// <summary>The tags of a node with whom a change feed would not go on for certain.</summary>
@@ -77,6 +84,13 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
     /// <summary>The tags of a node with the codes of its security warnings.</summary>
     public static string WithWarnings(string json, IEnumerable<string> codes) =>
         string.Join(' ', codes) is { Length: > 0 } text ? With(json, WarningsKey, new(text, SettingScalarKind.Text)) : json;
+
+    /// <summary>The tags with <see cref="RejectedByKey"/>.</summary>
+    public static string WithRejectedBy(string json, IEnumerable<NodeName> members) =>
+        string.Join('\n', members) is { Length: > 0 } text ? With(json, RejectedByKey, new(text, SettingScalarKind.Text)) : json;
+
+    /// <summary>Whether a member rejects the node's replication login.</summary>
+    public bool IsRejectedBy(NodeName member) => RejectedBy?.Split('\n').Contains(member.Value) == true;
 
     /// <summary>The tags of a node that is not to be synchronous for the moment, as Patroni reports it.</summary>
     public static string WithoutSync(string json) => With(json, "nosync");
@@ -105,6 +119,7 @@ public sealed record MemberTags(int FailoverPriority, bool NoLoadBalance, bool C
                 Site = tags.TryGetProperty(SiteKey, out JsonElement site) ? site.GetString() : null,
                 Vip = tags.TryGetProperty(VipKey, out JsonElement vip) ? vip.GetString() : null,
                 Warnings = tags.TryGetProperty(WarningsKey, out JsonElement warnings) ? warnings.ToString() : null,
+                RejectedBy = tags.TryGetProperty(RejectedByKey, out JsonElement rejecting) ? rejecting.ToString() : null,
             };
         }
         catch (JsonException)

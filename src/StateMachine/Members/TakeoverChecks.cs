@@ -19,6 +19,10 @@ internal static class TakeoverChecks
         new("member.not-replica", Now, IsNoReplica, ObstacleKind.Reconnection),
         new("member.non-voter", Always, static (state, member) => NonVoterRules.WhyNotPromoted(state, member.Name)),
         new("member.declines", Always, static (state, member) => Fitness.WhyDeclines(member.Report, Fitness.IsLastResort(state, member.Name))),
+        // Such a member restarts before it stands in an election, so it stays a candidate once the leader is gone.
+        new("member.logins-fail", Now, static (state, member) =>
+            state.Leadership is Led && RehearsalRules.LoginsFail(member.Report) ? "all new logins to its PostgreSQL fail" : null),
+        new("member.rejects-standbys", TakeoverPurpose.Switchover, RehearsalRules.WhyCommitsWouldBlock),
         new("member.nosync", TakeoverPurpose.InPrinciple, IsNeverSynchronous),
         new("member.not-streaming", TakeoverPurpose.Switchover, IsNotStreaming, ObstacleKind.Reconnection),
         new("member.timeline", Requested, IsOnOtherTimeline, ObstacleKind.Reconnection),

@@ -26,6 +26,8 @@ public sealed record WinningRule(string Rule, string Sentence)
                 $"{winner} had the most WAL ({best.EndOfWal}), {Lsn.Lag(next.EndOfWal, best.EndOfWal)} bytes more than {next.Node} ({next.EndOfWal})");
         if (Matches(next.Why, Why.NoCarrier.Of()))
             return new("election.by-carrier", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}), which could not serve the virtual IP");
+        if (Matches(next.Why, Why.LessReady.Of()))
+            return new("election.by-rehearsal", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}), which had failed a rehearsal");
         if (Matches(next.Why, Why.ReplayBehind.Of()))
             return new("election.by-replay", $"{winner} had as much WAL as {next.Node} ({best.EndOfWal}) and less of it left to replay");
         if (Matches(next.Why, Why.OtherSite.Of()))

@@ -42,7 +42,8 @@ internal static class NodeReport
             [.. world.Report.Problems.Items, LowSpace.Of(world, known.Disks.Data)?.Problem(),
                 known.Task?.Problem(world), known.Replication.Stream?.Problem(world),
                 UpgradeJobs.Problem(world), Watchdog(world), known.Wait?.Problem(world), BacklogRules.Gap(world), BacklogRules.Backlog(world),
-                CollationRules.Problem(world.State, world.Self, world.Postgres.Collations)]);
+                CollationRules.Problem(world.State, world.Self, world.Postgres.Collations),
+                .. RehearsalRules.Problems(world.Postgres.Rehearsals.Failures)]);
         return PlannedStops.Announce(world.Report, world, known) with
         {
             UsesArchive = RestoreCommandRules.UsesArchive(world),

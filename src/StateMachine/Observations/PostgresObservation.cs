@@ -30,6 +30,8 @@ public sealed record PostgresObservation
     public ArchiveProbe? SegmentProbe { get; init; }
     /// <summary>The result of the collation check; null before the first one.</summary>
     public CollationFacts? Collations { get; init; }
+    /// <summary>The results of the rehearsals.</summary>
+    public RehearsalObservation Rehearsals { get; init; } = RehearsalObservation.None;
     /// <summary>Where the WAL receiver connects to; null when that is not known.</summary>
     public SenderAddress? Sender { get; init; }
     /// <summary>Why PostgreSQL runs with its previous settings instead of the configured ones; null if it does not.</summary>

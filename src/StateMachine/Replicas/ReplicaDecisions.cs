@@ -62,7 +62,7 @@ internal static class ReplicaDecisions
         if ((WalOrigin.WrittenHere(view, led) ?? WalOrigin.UnknownOrigin(view) ?? WalOrigin.ForeignOrigin(view)
             ?? view.Memory.Replication.Replay.Reason) is { } unexplained)
             return RepairDecisions.Repair(view, led, DataDefect.Unexplained, unexplained);
-        return view.Server switch
+        return BrokenLoginDecisions.Restart(view) ?? view.Server switch
         {
             ServerStopped => StartOrRepair(view, led),
             StandbyServer standby => KeepFollowing(view, led, standby),

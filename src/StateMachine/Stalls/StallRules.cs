@@ -50,9 +50,13 @@ public static class StallRules
     public static bool FailsOver(NodeView view) =>
         IsEstablished(view) && !StallLimits.AwaitsShutdown(view.Observed, view.Memory.Stall) && WhyItStays(view) is null;
 
-    /// <summary>Whether a hung postmaster has no successor. A restart in place is then the only way to end the outage.</summary>
-    internal static bool IsOnlyCopyHung(NodeView view) =>
-        view is { Memory.Stall.Cause: StallCause.NotAccepting, State.IsStandbyCluster: false } && WhyItStays(view) == NoCandidate;
+    /// <summary>
+    /// Whether a postmaster that hangs, or fails all logins, has no successor. A restart in place is then the only way to end the outage.
+    /// </summary>
+    internal static bool IsOnlyCopyHung(NodeView view) => !view.State.IsStandbyCluster
+        && view is { Memory.Stall.Cause: StallCause.NotAccepting }
+            or { Memory.Stall.Cause: StallCause.FailingLogins, Observed.Postgres.Rehearsals.NeedsRestart: true }
+        && WhyItStays(view) == NoCandidate;
 
     /// <summary>
     /// Whether health checks fail. A primary that has served clients since its standbys lost contact stays in the
@@ -101,7 +105,8 @@ public static class StallRules
         if (StallTracker.NeedsOperator(stall.Cause)) return $"{Describe(view)}; there is no automatic failover: {Remedy(view)}";
         if (FailsOver(view)) return $"{Describe(view)}; a standby takes over now";
         string after = $"after {StallLimits.LimitMs(view.Observed) / 1000d:0.#} s (primary_stall_timeout)";
-        if (IsOnlyCopyHung(view)) return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
+        if (IsOnlyCopyHung(view) && stall is not { SparesOpenSessions: true, ServesClients: true })
+            return $"{Describe(view)}; no standby can be elected, so the agent kills and restarts it {after}";
         string check = stall.Cause == StallCause.Unreachable ? "check the network and the firewall" : "check its log and its processes";
         string next = StallLimits.AwaitsShutdown(view.Observed, stall)
             || (stall.Cause == StallCause.ShuttingDown && StallLimits.WhyNothingIsDone(view.Observed) is not null)

@@ -41,7 +41,7 @@ internal static class StandbyReplicaDecisions
             return Decision.Wait(NodeRule.StandbyUnrecorded,
                 "this member's last promotion is not in the cluster's timeline history, and pg_rewind cannot detect the divergence: reinitialize this member");
         if (view.Memory.Replication.Replay.Reason is { } bad) return Decision.Wait(NodeRule.StandbyDiverged, $"{bad}: reinitialize this member");
-        return view.Server switch
+        return BrokenLoginDecisions.Restart(view) ?? view.Server switch
         {
             ServerStopped => StartInStandbyCluster(view, led, (PresentData)view.Data),
             StandbyServer standby => KeepInStandbyCluster(view, led, standby),

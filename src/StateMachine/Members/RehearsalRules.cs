@@ -1,0 +1,82 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Members;
+
+/// <summary>
+/// Says where members rehearse their logins, and what the reported results mean for a candidate. A failed rehearsal never makes
+/// a member ineligible in an election. It lowers the member's rank, and can prevent a planned change that would be an outage.
+/// </summary>
+public static class RehearsalRules
+{
+    /// <summary>The feature level from which members report rejected logins, and an election considers the rehearsals.</summary>
+    public const int Level = 9;
+
+    /// <summary>The problem codes of the rehearsals, most important first.</summary>
+    public static ImmutableArray<string> Codes { get; } =
+    [
+        ProblemCodes.LoginsFail, ProblemCodes.RefusesAgent, ProblemCodes.ReplicationLogin, ProblemCodes.StartFiles,
+        ProblemCodes.Repository, ProblemCodes.Subscription, ProblemCodes.RewindUnusable, ProblemCodes.InnerTablespace,
+    ];
+
+    /// <summary>The running servers that a member may have to follow. All are voters, so the logins grow linearly with the non-voters.</summary>
+    /// <param name="state">The applied state.</param>
+    /// <param name="self">The member that logs in.</param>
+    /// <param name="hbaDependsOnRole">Whether a standby has other rules than it would have as the primary, so that its answer proves nothing.</param>
+    public static IEnumerable<Member> LoginTargets(ClusterState state, NodeName self, bool hbaDependsOnRole)
+    {
+        if (state.Members.GetValueOrDefault(self) is not { } own || !FollowsPrimary(own)) return [];
+        return state.Members.Values.Where(member => member.Name != self && IsRunning(member) && member.Report.Host.Length > 0
+            && member.Report.ServerVersion / 10_000 == own.Report.ServerVersion / 10_000
+            && (member.Name == state.Leader
+                || (!hbaDependsOnRole && !state.IsNonVoter(member.Name) && MemberTags.Of(member.Report).FailoverPriority > 0)));
+    }
+
+    /// <summary>Whether a member reports that no new login to its PostgreSQL works.</summary>
+    public static bool LoginsFail(MemberReport report) => Has(report, ProblemCodes.LoginsFail);
+
+    /// <summary>The value of <see cref="MemberTags.RejectedBy"/>.</summary>
+    public static IEnumerable<NodeName> RejectedBy(ClusterState state, ImmutableArray<RehearsalFailure> failures) =>
+        state.FeatureLevel < Level ? []
+        : failures.Where(static one => one.Code == ProblemCodes.ReplicationLogin).Select(static one => one.Target).OfType<NodeName>();
+
+    /// <summary>One problem for each code.</summary>
+    public static IEnumerable<MemberProblem> Problems(ImmutableArray<RehearsalFailure> failures) => failures.IsEmpty ? [] :
+        from code in Codes
+        let same = failures.Where(failure => failure.Code == code).ToArray()
+        where same.Length > 0
+        let others = string.Join(", ", same.Skip(1).Select(static failure => failure.Target).OfType<NodeName>())
+        select new MemberProblem(code, others.Length == 0 ? same[0].Message : $"{same[0].Message}. The login also fails at {others}");
+
+    /// <summary>How much would be wrong if a member became the primary. A lower number is better, and 0 means nothing.</summary>
+    internal static int Handicap(ClusterState state, NodeName node) =>
+        state.Members.GetValueOrDefault(node) is not { } member ? 0
+        : LoginsFail(member.Report) ? 3
+        : state.Members.Values.Any(other => IsRejected(other, node)) ? 2
+        : Has(member.Report, ProblemCodes.Repository) ? 1
+        : 0;
+
+    /// <summary>Why every commit would wait for ever after a switchover to a member, or null.</summary>
+    internal static string? WhyCommitsWouldBlock(ClusterState state, Member candidate)
+    {
+        if (state.Settings is not { SynchronousModeStrict: true, SynchronousMode: not SynchronousMode.Off, IsStandbyCluster: false })
+            return null;
+        Member[] standbys = [.. state.Members.Values.Where(member => member.Name != candidate.Name && IsRunning(member)
+            && FollowsPrimary(member) && !MemberTags.Of(member.Report).NoSync)];
+        return standbys.Length > 0 && standbys.All(standby => IsRejected(standby, candidate.Name))
+            ? $"the member rejects the replication login of {string.Join(", ", standbys.Select(static standby => standby.Name))}, "
+                + $"so strict synchronous mode would block all commits; see the problem {ProblemCodes.ReplicationLogin}"
+            : null;
+    }
+
+    private static bool IsRejected(Member member, NodeName by) =>
+        member.Presence == MemberPresence.Alive && MemberTags.Of(member.Report).IsRejectedBy(by);
+
+    private static bool IsRunning(Member member) => member is { Presence: MemberPresence.Alive, Report.State: PostgresState.Running };
+
+    private static bool FollowsPrimary(Member member) => MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null };
+
+    private static bool Has(MemberReport report, string code) => report.Problems.Items.Any(problem => problem.Code == code);
+}

@@ -1,0 +1,18 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Members;
+
+namespace Patroni.Raft.StateMachine.Observations;
+
+/// <summary>The results of the member's rehearsals.</summary>
+/// <param name="Failures">The confirmed failures.</param>
+public sealed record RehearsalObservation(ImmutableArray<RehearsalFailure> Failures)
+{
+    /// <summary>Nothing has failed.</summary>
+    public static RehearsalObservation None { get; } = new([]);
+
+    /// <summary>Whether all new logins fail, and no restart has been tried in vain since they last worked.</summary>
+    public bool NeedsRestart { get; init; }
+
+    /// <summary>While all new logins fail: whether the upstream has accepted a new replication login.</summary>
+    public bool UpstreamAccepts { get; init; }
+}
