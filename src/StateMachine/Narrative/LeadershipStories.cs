@@ -59,6 +59,7 @@ internal sealed class StoryContext
     private readonly Dictionary<NodeName, EventRecord> silent = [];
     private readonly Dictionary<NodeName, Incarnation> data = [];
     private readonly SortedSet<NodeName> members = [];
+    private readonly Dictionary<NodeName, long> stoppingMs = [];
 
     /// <summary>Nodes with PostgreSQL that the events named, without those that were removed.</summary>
     public IEnumerable<NodeName> Members => members;
@@ -80,7 +81,11 @@ internal sealed class StoryContext
 
     /// <summary>The loss after one more vacancy: winners that never reported a promotion leave the last primary what it was.</summary>
     public PrimaryLoss LossAfter(EventRecord record, VacancyOpened opened) => PrimaryLost is not { } loss
-        ? new(record, opened, opened.FormerHolder is { } holder ? DataOf(holder) : default) { HasWritten = Holder == HolderRole.Primary }
+        ? new(record, opened, opened.FormerHolder is { } holder ? DataOf(holder) : default)
+        {
+            HasWritten = Holder == HolderRole.Primary,
+            StoppingMs = opened.FormerHolder is { } stopped && stoppingMs.TryGetValue(stopped, out long sinceMs) ? sinceMs : null,
+        }
         : opened is { Reason: VacancyReason.LeaseExpired, FormerHolder: { } winner } ? loss with { Vanished = loss.Vanished.Add(winner), Set = opened.Sync }
         : loss;
 
@@ -104,6 +109,8 @@ internal sealed class StoryContext
             case MemberChanged e:
                 members.Add(e.Node);
                 if (e is { Role: PostgresRole.Primary, State: PostgresState.Running }) PrimaryReportedMs = record.UnixMs;
+                if (e.State == PostgresState.Stopping) stoppingMs.TryAdd(e.Node, record.UnixMs);
+                else if (e.State is not (PostgresState.Stopped or PostgresState.Crashed)) stoppingMs.Remove(e.Node);
                 // A node without data, as between emptying and cloning, does not make what it had before unknown.
                 if (e.Incarnation != Incarnation.None) data[e.Node] = e.Incarnation;
                 break;
@@ -115,6 +122,7 @@ internal sealed class StoryContext
                 break;
             case LeaderElected e:
                 Holder = HolderRole.Winner;
+                stoppingMs.Clear();
                 members.UnionWith(e.Unanswered);
                 members.UnionWith(e.Candidates.Select(static verdict => verdict.Node));
                 break;

@@ -292,6 +292,8 @@ internal sealed class StoryBuilder
             ? by.LastRenewalUnixMs
             : wasFencedBefore && primaryLost?.Opening == opening ? Fence!.AtUnixMs
             : primaryLost?.Record.UnixMs;
+        // PostgreSQL turns clients away from the beginning of its shutdown, and the lease is released only after the end.
+        if (primaryLost?.StoppingMs < lost) lost = primaryLost.StoppingMs;
         bool allBack = promotion is not null && followers.Count > 0 && IsOver;
         return new()
         {

@@ -19,6 +19,9 @@ internal sealed record PrimaryLoss(EventRecord Record, VacancyOpened Opening, In
     /// <summary>Whether the last position is its own. A standby leader, and a winner until its promotion, keep that of the leader before them.</summary>
     public bool HasWritten { get; init; }
 
+    /// <summary>When it reported that its shutdown had begun, in Unix milliseconds; null if it reported none.</summary>
+    public long? StoppingMs { get; init; }
+
     /// <summary>How far the WAL went, in words.</summary>
     public string Reach => HasWritten
         ? $"{Opening.FormerHolder} had written up to {Opening.LastLeaderLsn}"

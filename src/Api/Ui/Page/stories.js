@@ -1,7 +1,8 @@
 // Every change of leadership that the log still tells, newest first: how long each phase took, and on a click the whole story.
 
 const phases = [
-  ['request_to_vacancy_ms', 'shutdown of the old primary', 'p0'], ['last_renewal_to_vacancy_ms', 'wait for lease expiry', 'p0'], ['vacancy_to_first_stand_ms', 'first candidate', 'p1'],
+  ['request_to_vacancy_ms', 'shutdown of the old primary', 'p0'], ['last_renewal_to_vacancy_ms', 'wait for lease expiry', 'p0'],
+  ['loss_to_vacancy_ms', 'loss of the old primary to the election', 'p0'], ['vacancy_to_first_stand_ms', 'first candidate', 'p1'],
   ['first_stand_to_elected_ms', 'election', 'p2'], ['elected_to_promoted_ms', 'promotion', 'p3'],
 ];
 const causes = {
@@ -12,8 +13,15 @@ const causes = {
 
 const keyOf = story => String(story.vacancy ?? story.epoch ?? story.steps[0]?.unix_ms);
 
+/** Adds the time before the election to a change without a request and without a lease expiry, such as a fast failover. */
+function withLoss(story) {
+  const measured = phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), rest = (story.phases.without_primary_ms ?? 0) - measured;
+  const isUnmeasured = story.phases.request_to_vacancy_ms == null && story.phases.last_renewal_to_vacancy_ms == null;
+  return isUnmeasured && rest > 0 ? { ...story, phases: { ...story.phases, loss_to_vacancy_ms: rest } } : story;
+}
+
 function showStories({ explain }) {
-  const stories = explain.changes, startOf = story => story.steps[0]?.unix_ms ?? 0;
+  const stories = explain.changes.map(withLoss), startOf = story => story.steps[0]?.unix_ms ?? 0;
   const lengthOf = story => phases.reduce((sum, [key]) => sum + (story.phases[key] ?? 0), 0), longest = Math.max(1, ...stories.map(lengthOf));
   show(byId('legend'), stories.length ? [['p0', 'shutdown or lease expiry'], ['p1', 'first candidate'], ['p2', 'election'], ['p3', 'promotion']].map(([kind, text]) => el(`span.key.${kind}`, null, text)) : 'No leader changes yet.');
   show(byId('reigns'), stories.length > 1 && band(stories.map(story => ({ story, from: startOf(story), won: startOf(story) + lengthOf(story) }))));
