@@ -131,12 +131,18 @@ public sealed partial class Cloner(PostgresSettings settings, ILogger<Cloner> lo
     }
 
     /// <summary>Why a clone from this source is certain to fail, or null. A custom method cannot be judged.</summary>
-    public async Task<string?> WhyNotAsync(PostgresAddress source, bool baseBackupOnly, CancellationToken cancellation) =>
-        baseBackupOnly || settings.CreateReplicaMethods.All(static method => method.IsBaseBackup)
-            ? await RewindChecks.WhyNoCloneAsync(source, settings,
-                settings.CreateReplicaMethods.Any(static method => method.Options.Any(static option => option.Name == "tablespace-mapping")),
-                Stalled, cancellation)
+    public async Task<string?> WhyNotAsync(PostgresAddress source, bool baseBackupOnly, CancellationToken cancellation)
+    {
+        ImmutableArray<ReplicaMethod> methods = settings.CreateReplicaMethods;
+        bool mapsTablespaces = methods.Any(static method => method.Options.Any(static option => option.Name == "tablespace-mapping"));
+        if (baseBackupOnly || methods.All(static method => method.IsBaseBackup))
+            return await RewindChecks.WhyNoCloneAsync(source, settings, mapsTablespaces, Stalled, cancellation);
+        // The managed repository has no backup with such a tablespace, and the replay of its creation would miss the directory.
+        return !mapsTablespaces && methods.All(method => method.IsBaseBackup || method == settings.Repository?.ReplicaMethod)
+            ? InnerTablespaces.Describe(
+                await LeaderInspection.TablespacesAsync(source, settings, TimeSpan.FromSeconds(10), cancellation), settings.DataDir)
             : null;
+    }
 
     /// <summary>For each method anew, because the role's password may have changed while the previous method ran.</summary>
     private async Task WritePassFileAsync(string passFile, PostgresAddress source, CancellationToken cancellation)

@@ -51,6 +51,13 @@ public sealed class DriftTests
             && members.Contains(standby.Name, StringComparison.Ordinal) && !Codes.Any(members.Contains));
         await cluster.MustAsync("switchover", "--candidate", standby.Name, "--force", "-c", primary.File);
         await standby.SqlAsync("CREATE TABLE committed ()");
+
+        // Neither the repository nor pg_basebackup could fill the directory again.
+        string tablespace = Directory.CreateDirectory(Path.Combine(primary.Data, "space")).FullName;
+        await standby.SqlAsync($"CREATE TABLESPACE space LOCATION '{tablespace}'");
+        await cluster.RefusedAsync("is inside the data directory", "reinit", "main", primary.Name, "--force", "--wait", "-c", primary.File);
+        await Wait.UntilAsync("the replica to stream again", primary.StreamsAsync);
+        Assert.True(Directory.Exists(tablespace));
     });
 
     private static Task ShowsAsync(string display, string[] texts, Func<Task<string>> read) =>
