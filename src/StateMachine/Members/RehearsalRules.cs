@@ -78,5 +78,11 @@ public static class RehearsalRules
 
     private static bool FollowsPrimary(Member member) => MemberTags.Of(member.Report) is { NoStream: false, ReplicateFrom: null };
 
-    private static bool Has(MemberReport report, string code) => report.Problems.Items.Any(problem => problem.Code == code);
+    /// <summary>Health checks call this, and must not allocate.</summary>
+    private static bool Has(MemberReport report, string code)
+    {
+        foreach (MemberProblem problem in report.Problems.Items)
+            if (problem.Code == code) return true;
+        return false;
+    }
 }
