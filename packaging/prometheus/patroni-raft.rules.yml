@@ -71,7 +71,7 @@ groups:
 
       - alert: PatroniRaftMemberProblem
         # The codes that are left out have an alert of their own, or name a repair that is under way.
-        expr: patroni_raft_problem{code!~"archive.failing|certificate.trouble|disk.(low|trouble|wait)|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
+        expr: patroni_raft_problem{code!~"archive.failing|backup..*|verify..*|certificate.trouble|disk.(low|trouble|wait)|primary.stalled|replication.not-streaming|standby.remote-silent|sync.blocked|stall..*|rejoin.(clone|rewind|stop|turn|wait-checkpoint)"} == 1
         for: 1m
         labels: {severity: warning}
         annotations:

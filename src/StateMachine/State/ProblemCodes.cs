@@ -13,12 +13,28 @@ public static class ProblemCodes
     public const string NoCarrier = "vip.no-carrier";
     /// <summary>The member archives WAL of a former primary in the background.</summary>
     public const string ArchiveBacklog = "archive.backlog";
+    /// <summary>The archiver works, but complete WAL files have been waiting for long.</summary>
+    public const string ArchiveDelayed = "archive.delayed";
     /// <summary>WAL that a point-in-time recovery needs could not be archived.</summary>
     public const string ArchiveGap = "archive.gap";
     /// <summary><c>archive_command</c> fails or hangs.</summary>
     public const string Archiving = "archive.failing";
     /// <summary><c>bootstrap.dcs</c> was edited after the bootstrap, which has no effect.</summary>
     public const string BootstrapEdited = "config.bootstrap-edited";
+    /// <summary>The newest backup has pages with invalid checksums.</summary>
+    public const string BackupChecksum = "backup.checksum";
+    /// <summary>The last backup failed.</summary>
+    public const string BackupFailed = "backup.failed";
+    /// <summary>The newest backup or its WAL is incomplete.</summary>
+    public const string BackupGap = "backup.gap";
+    /// <summary>There is no backup since the setup, an upgrade or a restore.</summary>
+    public const string BackupMissing = "backup.missing";
+    /// <summary>The last backup is too old.</summary>
+    public const string BackupOverdue = "backup.overdue";
+    /// <summary>Another cluster has written to the repository.</summary>
+    public const string BackupSecondWriter = "backup.second-writer";
+    /// <summary>Backups were turned off, and the operator has not confirmed that.</summary>
+    public const string BackupStopped = "backup.stopped";
     /// <summary>A certificate ends soon, or a renewed one cannot be used.</summary>
     public const string Certificate = "certificate.trouble";
     /// <summary>The member's glibc or ICU has another version than the indexes were built with.</summary>
@@ -95,6 +111,10 @@ public static class ProblemCodes
     public const string UpgradeHook = "upgrade.hook";
     /// <summary>The data of the other major version cannot be deleted.</summary>
     public const string UpgradeCleanup = "upgrade.cleanup";
+    /// <summary>The last verification of a backup failed.</summary>
+    public const string VerifyFailed = "verify.failed";
+    /// <summary>The last verification of a backup is too old.</summary>
+    public const string VerifyOverdue = "verify.overdue";
     /// <summary>A change of <c>raft.voter</c> cannot take effect yet.</summary>
     public const string VotePending = "vote.pending";
     /// <summary>A wait that the node cannot end by itself takes too long.</summary>
