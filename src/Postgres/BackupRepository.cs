@@ -1,4 +1,5 @@
 using System.Text;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Values;
 using static Patroni.Raft.Postgres.ShellWords;
 
@@ -31,7 +32,7 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     /// <summary>The generated configuration of this member.</summary>
     public string ConfigFile => Path.ChangeExtension(OptionsFile, "conf");
 
-    /// <summary>The generated script of <see cref="RestoreMethod"/>.</summary>
+    /// <summary>The generated script of <see cref="RestoreMethodFor"/>.</summary>
     public string RestoreScript => Path.ChangeExtension(OptionsFile, "restore");
 
     /// <summary>The <c>archive_command</c>.</summary>
@@ -39,9 +40,6 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
 
     /// <summary>The <c>restore_command</c>.</summary>
     public string RestoreCommand => $"{Command.Replace("%", "%%")} archive-get %f \"%p\"";
-
-    /// <summary>Restores a separate copy.</summary>
-    public CustomBootstrap RestoreMethod => new() { Name = Program, Command = $"/bin/sh {Quote(RestoreScript)}", MapTablespaces = true };
 
     /// <summary>Creates a replica.</summary>
     public ReplicaMethod ReplicaMethod => new()
@@ -56,7 +54,30 @@ public sealed record BackupRepository(string Name, string RaftDirectory, string 
     public static string OptionsFileOf(string raftDirectory, long number) => Path.Combine(raftDirectory, Program, $"{number:x16}.options");
 
     /// <summary>Whether an archive or restore command transfers no file.</summary>
-    public static bool IsPlaceholder(string? command) => command?.Trim() is null or "" or "(disabled)" or ":" or "true" or "/bin/true" or "/usr/bin/true";
+    public static bool IsPlaceholder(string? command) => BackupRules.IsPlaceholder(command);
+
+    /// <summary>Whether the exit status of a restore means a checksum, format, read, missing file or decryption error.</summary>
+    public static bool IsDamage(int? status) => status is 26 or 29 or 42 or 55 or 95;
+
+    /// <summary>Restores a separate copy.</summary>
+    /// <param name="purpose">A word for the kind of copy. Copies of different kinds can run at the same time.</param>
+    public CustomBootstrap RestoreMethodFor(string purpose) => new()
+    {
+        Name = Program,
+        Command = $"/bin/sh {Quote(RestoreScript)}",
+        MapTablespaces = true,
+        Options = [new("spool", $"{Home}/{purpose}-spool")],
+        // The configuration file names the live data directory, and PostgreSQL runs the command in the copy.
+        RecoveryConf = ServerParameters.None.Add("restore_command",
+            $"{CommandFor(purpose).Replace("%", "%%")} --pg1-path=\"$PWD\" archive-get %f \"%p\""),
+    };
+
+    /// <summary>
+    /// The command for a copy. With <c>archive-async</c>, a shared lock would make the copy and the live archiver wait
+    /// for each other. Without <c>archive-async</c>, pgBackRest refuses these two options as arguments.
+    /// </summary>
+    internal string CommandFor(string purpose) =>
+        $"PGBACKREST_LOCK_PATH={Quote($"{Home}/{purpose}-lock")} PGBACKREST_SPOOL_PATH={Quote($"{Home}/{purpose}-spool")} {Command}";
 
     /// <summary>Adds the repository to an instance's settings. The user's own commands stay.</summary>
     public PostgresSettings AddTo(PostgresSettings settings) => settings with

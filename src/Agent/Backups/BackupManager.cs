@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
@@ -23,14 +24,22 @@ public sealed partial class BackupManager
     private readonly Func<bool> isPrimary;
     private readonly ILogger log;
     private volatile string progress = "";
+    private volatile bool isSurveyDue;
     private (string? Repository, long AtMs) installed;
     private Task auditing = Task.CompletedTask;
     private long auditedMs = BootClock.NowMs;
+    private (string?, long?, TimelineId?) surveyed;
 
-    internal BackupManager(
-        ConfigurationStore configuration, ReplicatedCluster cluster, Proposer proposer, RepositoryManager repositories, Func<bool> isPrimary, ILogger log) =>
+    internal BackupManager(ConfigurationStore configuration, ReplicatedCluster cluster, Proposer proposer, RepositoryManager repositories,
+        BackgroundJobs jobs, Func<bool> isPrimary, ILogger log)
+    {
         (this.configuration, this.cluster, this.proposer, Repositories, this.isPrimary, this.log) =
             (configuration, cluster, proposer, repositories, isPrimary, log);
+        Monitor = new(configuration, cluster, repositories, jobs);
+    }
+
+    /// <summary>What this member knows about the repository and the archiver while it is the primary.</summary>
+    public BackupMonitor Monitor { get; }
 
     /// <summary>The member's repositories.</summary>
     public RepositoryManager Repositories { get; }
@@ -43,9 +52,49 @@ public sealed partial class BackupManager
 
     /// <summary>For <c>doctor</c>: why this member could not restore from the archive, or null.</summary>
     public async Task<string?> CheckAsync(CancellationToken cancellation) =>
-        await AuditAsync(cancellation) is { } gap ? $"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows"
+        await AuditAsync(readsAllWal: false, cancellation) is { } gap
+            ? $"{gap}; the primary takes a full backup, which 'patroni-raft backup list' shows"
         : isPrimary() ? await ArchiveAudit.WhyNotFetchedAsync(Repositories.Settings, FetchLimit, cancellation)
         : null;
+
+    /// <summary>For <c>backup list</c>: reads the whole repository again.</summary>
+    /// <exception cref="IOException">This member is not the primary, or the repository cannot be read.</exception>
+    public async Task RefreshAsync(CancellationToken cancellation)
+    {
+        PgBackRest tool = await Repositories.InstallAsync(RequireRepository(), cancellation);
+        await Monitor.SurveyAsync(tool, readsAllWal: true, cancellation);
+    }
+
+    /// <summary>For <c>backup expire</c>: deletes old backups with their WAL, and returns their labels.</summary>
+    /// <param name="keep">The number of full backups to keep; null for the configured retention.</param>
+    /// <param name="releasesClean">Whether the last backup without invalid page checksums may expire.</param>
+    /// <param name="cancellation">Kills pgBackRest.</param>
+    /// <exception cref="IOException">The expiry was refused, or has failed.</exception>
+    public async Task<string[]> ExpireAsync(int? keep, bool releasesClean, CancellationToken cancellation)
+    {
+        BackupRepository repository = RequireRepository();
+        if (State.Backups?.Open is { } run)
+            throw new IOException($"a {run.Title} is running; wait for it, or run 'patroni-raft backup cancel'");
+        PgBackRest tool = await Repositories.InstallAsync(repository, cancellation);
+        RepositorySurvey survey = await Monitor.SurveyAsync(tool, readsAllWal: false, cancellation);
+        if (survey.DescribeRival(repository) is { } rival)
+            throw new IOException($"{rival}, and an expiry could delete WAL that is needed; {BackupMonitor.LeaveRepository}");
+        IReadOnlyList<StoredBackup> before = survey.Contents.Backups;
+        long kept = keep ?? RetentionRules.Configured(State.Settings.Backup, before, DateTimeOffset.UtcNow);
+        try
+        {
+            IReadOnlyList<StoredBackup> after = await BackupExpiry.RunAsync(tool, before, kept, releasesClean, cancellation);
+            return [.. before.Select(static backup => backup.Label).Except(after.Select(static backup => backup.Label))];
+        }
+        finally
+        {
+            isSurveyDue = true;
+        }
+    }
+
+    private BackupRepository RequireRepository() => Repositories.Settings.Repository is not { } repository
+        ? throw new IOException("the cluster has no repository; run 'patroni-raft backup setup'")
+        : isPrimary() ? repository : throw new IOException($"{Self} is not the primary; repeat the command");
 
     internal async Task RunAsync(CancellationToken cancellation)
     {
@@ -101,11 +150,24 @@ public sealed partial class BackupManager
         {
             await ProposeAsync(backups, due, cancellation);
         }
-        else if (isPrimary() && auditing.IsCompleted && BootClock.NowMs - auditedMs > AuditEveryMs)
+        else if (isPrimary() && name is not null && !state.IsStandbyCluster && auditing.IsCompleted)
         {
-            auditedMs = BootClock.NowMs;
-            auditing = AuditAsync(cancellation).ContinueWith(audit => LogFailure(ErrorText.Of(audit.Exception!)), TaskContinuationOptions.OnlyOnFaulted);
+            // Only a backup, an expiry or a new primary makes it necessary to list the WAL from before the newest backup.
+            (string?, long?, TimelineId?) subject = (name, backups.LastBackup?.Id, state.LatestPromotion?.Timeline);
+            if (isSurveyDue || subject != surveyed)
+            {
+                (isSurveyDue, surveyed) = (false, subject);
+                auditing = Logged(RefreshAsync(cancellation));
+            }
+            else if (BootClock.NowMs - auditedMs > AuditEveryMs)
+            {
+                auditedMs = BootClock.NowMs;
+                auditing = Logged(AuditAsync(readsAllWal: Monitor.Status?.Window is null, cancellation));
+            }
         }
+
+        Task Logged(Task task) =>
+            task.ContinueWith(ended => LogFailure(ErrorText.Of(ended.Exception!)), TaskContinuationOptions.OnlyOnFaulted);
     }
 
     /// <summary>Publishes the progress and the result, and kills the work when the run is no longer this member's.</summary>
@@ -140,7 +202,11 @@ public sealed partial class BackupManager
             if (!run.Target.IsValid) await AwaitArchivingAsync(run, cancellation);
             var job = new BackupJob(Repositories.Settings, State.Settings.Backup, step => progress = step, LogOutput);
             if (run.IsBackup)
-                return run with { Status = BackupStatus.Succeeded, Detail = await job.TakeAsync(run, State.Config.Json, cancellation) };
+            {
+                string result = await job.TakeAsync(
+                    run, State.Config.Json, tool => Monitor.SurveyAsync(tool, readsAllWal: false, cancellation), cancellation);
+                return run with { Status = BackupStatus.Succeeded, Detail = result };
+            }
             if (run.Target.IsValid) return await VerifyAsync(run, job, cancellation);
             (Lsn target, string segment) = await job.ArchiveAsync(cancellation);
             return run with { Status = BackupStatus.Requested, Owner = BackupRules.Verifier(State, Self), Target = target, Segment = segment };
@@ -171,7 +237,7 @@ public sealed partial class BackupManager
 
     private async Task<BackupRun> VerifyAsync(BackupRun run, BackupJob job, CancellationToken cancellation)
     {
-        CustomBootstrap method = Repositories.Settings.Repository?.RestoreMethod ?? configuration.Current.Bootstrap.RestoreMethod
+        CustomBootstrap method = Repositories.Settings.Repository?.RestoreMethodFor("verify") ?? configuration.Current.Bootstrap.RestoreMethod
             ?? throw new IOException($"the file of {Self} needs exactly one restore method under bootstrap; see docs/backup.md");
         VerifyJob verification = Verification;
         try
@@ -202,12 +268,18 @@ public sealed partial class BackupManager
     }
 
     /// <summary>Records a gap in the repository, which leads to a full backup.</summary>
-    private async Task<string?> AuditAsync(CancellationToken cancellation)
+    private async Task<string?> AuditAsync(bool readsAllWal, CancellationToken cancellation)
     {
         ClusterState state = State;
-        if (state.Backups is not { } backups || Repositories.Settings is not { Repository: { } repository } settings) return null;
-        await Repositories.InstallAsync(repository, cancellation);
-        string? gap = await ArchiveAudit.FindGapAsync(settings, state, cancellation);
+        if (state.Backups is not { } backups || Repositories.Settings.Repository is not { } repository) return null;
+        PgBackRest tool = await Repositories.InstallAsync(repository, cancellation);
+        RepositorySurvey? survey = isPrimary() && !state.IsStandbyCluster ? await Monitor.SurveyAsync(tool, readsAllWal, cancellation) : null;
+        if (survey is null || backups is not { FullDue: null, Open: null })
+        {
+            return (survey?.Contents ?? await tool.ReadAsync(cancellation)).Exists ? null
+                : throw new IOException(ArchiveAudit.NoStanza(repository));
+        }
+        string? gap = await ArchiveAudit.FindGapAsync(repository, survey, state, cancellation);
         if (gap is not null)
             await ProposeAsync(backups, new(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = gap }, cancellation);
         return gap;

@@ -47,6 +47,7 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         await RequireNoOtherArchiveAsync(settings, cancellation);
         PgBackRest tool = await InstallAsync(repository, cancellation);
         await tool.CheckAsync(cancellation);
+        tool.CheckSpool();
         await tool.RunAsync(["start"], cancellation, ProbeOf(repository, settings.Name));
         await tool.RunAsync([$"--pg1-path={settings.DataDir}", "--no-online", "stanza-create"], cancellation, ProbeOf(repository, settings.Name));
         return await ArchiveAudit.ShowAsync(settings, "archive_mode", cancellation) == "off";
@@ -64,8 +65,12 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
         RepositoryContents contents = await tool.ReadAsync(cancellation);
         if (contents.Backups is [.., var newest] && newest.SystemIdentifier != State.SystemIdentifier && newest.SystemIdentifier != State.Upgrade?.OtherSystem)
             throw new IOException($"the stanza {repository.Stanza} in {repository.Location} belongs to another cluster; choose another path");
-        return State.LatestPromotion is { } latest && contents.IsAheadOf(latest.Timeline)
-            ? throw new IOException($"another server has archived {contents.LastSegment} to {repository.Location}; choose another path")
+        // A cluster that uses this location already must be able to change its credentials.
+        PostgresSettings settings = Settings;
+        if (State.Leader != settings.Name || settings.Repository?.Location == repository.Location) return contents;
+        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, readsAllWal: false, cancellation);
+        return survey.DescribeRival(repository) is { } rival
+            ? throw new IOException($"{rival}, and this cluster does not have that WAL; choose another path")
             : contents;
     }
 

@@ -55,10 +55,10 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         upgrades = new(Voter, () => parts!.Instance);
         parts = new(Voter, guardCommand, upgrades, () => driver!.State.Lease.Keeper.Held);
         configuration.TlsChanged += parts.Configuration.TakeAgain;
-        driver = new(parts, Voter, ended, null);
         raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
-        Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft),
+        Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft), Voter.Jobs,
             () => Snapshot.IsPrimary(BootClock.NowMs), loggers.CreateLogger<BackupManager>());
+        driver = new(parts, Voter, Backups.Monitor, ended, null);
     }
 
     /// <summary>The backups of this member.</summary>

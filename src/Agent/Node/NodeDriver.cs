@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Agent.Raft;
@@ -16,9 +17,11 @@ namespace Patroni.Raft.Agent.Node;
 /// <summary>The driver of the core: it shows the core what there is, and has <see cref="NodeParts"/> do what the core says, in that order.</summary>
 /// <param name="parts">What observes and acts.</param>
 /// <param name="voter">The node.</param>
+/// <param name="backups">Knows the problems of the backups.</param>
 /// <param name="ended">Gets the exit code, when the core has decided that the agent ends.</param>
 /// <param name="former">The last snapshot of the driver that this one replaces, or null.</param>
-internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompletionSource<int> ended, NodeSnapshot? former) : IDriver
+internal sealed partial class NodeDriver(
+    NodeParts parts, Voter voter, BackupMonitor backups, TaskCompletionSource<int> ended, NodeSnapshot? former) : IDriver
 {
     private readonly NodeLook look = new(parts, voter);
     private readonly NodeStatus status = new(parts, voter, parts.Log, former);
@@ -53,7 +56,8 @@ internal sealed partial class NodeDriver(NodeParts parts, Voter voter, TaskCompl
         // The log of an agent that was started again tells the past first. PostgreSQL has long had what was decided since, and must not be given that back.
         if (applied.IsCurrent) Configure(applied.State, seen);
 
-        NodeOutput output = core.Step(look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now));
+        NodeObservation world = look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now);
+        NodeOutput output = core.Step(world with { Report = backups.AddProblems(world.Report, voter.Ending) });
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
         status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
         if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();

@@ -9,7 +9,29 @@ public sealed record BackupsResponse(
     IReadOnlyList<BackupProblem> Problems,
     [Doc("Recent runs, oldest first.")] IReadOnlyList<BackupInfo> Runs,
     long? NextBackupUnixMs = null,
-    long? NextVerificationUnixMs = null);
+    long? NextVerificationUnixMs = null,
+    [Doc("Only on the primary: the repository as it was last read.")] RepositoryInfo? Repository = null);
+
+/// <summary>The contents of the repository.</summary>
+public sealed record RepositoryInfo(
+    long ReadUnixMs,
+    [Doc("The stored backups, oldest first.")] IReadOnlyList<StoredBackupInfo> Backups,
+    [Doc("The periods to which the cluster can be recovered, oldest first. Absent until all WAL has been listed.")]
+    IReadOnlyList<RecoveryPeriod>? Window = null);
+
+/// <summary>A backup in the repository.</summary>
+public sealed record StoredBackupInfo(
+    string Label,
+    [Doc("full or diff.")] string Kind,
+    long EndedUnixMs,
+    long Timeline,
+    [Doc("The size of the databases.")] long Bytes,
+    [Doc("The size of the backup's own files in the repository.")] long StoredBytes,
+    [Doc("Whether the backup leads to the cluster's current timeline.")] bool IsCurrent,
+    [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors);
+
+/// <summary>A period to any time of which the cluster can be recovered.</summary>
+public sealed record RecoveryPeriod(long StartUnixMs, [Doc("When the last WAL of the period was archived.")] long EndUnixMs);
 
 /// <summary>A problem of the backups.</summary>
 public sealed record BackupProblem(string Code, string Message);
@@ -32,15 +54,19 @@ public sealed record BackupRequest([Doc("full, diff or verify.")] string Kind) :
 /// <summary><c>POST /raft/repository</c>.</summary>
 [JsonUnmappedMemberHandling(JsonUnmappedMemberHandling.Disallow)]
 public sealed record RepositoryRequest(
-    [Doc("check, write, read, create or clean.")] string Step,
-    [Doc("The future value of backup.repository. Not used by check.")] string? Repository = null) : IApiRequest;
+    [Doc("check, list, expire, write, read, create or clean.")] string Step,
+    [Doc("The future value of backup.repository. Not used by check, list and expire.")] string? Repository = null,
+    [Doc("For expire: the number of full backups to keep, instead of the configured retention.")] int? Keep = null,
+    [Doc("For expire: whether the last backup without invalid page checksums may expire.")] bool? ReleaseClean = null) : IApiRequest;
 
 /// <summary>The result of a <see cref="RepositoryRequest"/>.</summary>
 public sealed record RepositoryResponse(
     [Doc("Why the step failed.")] string? Problem = null,
     [Doc("After write: whether archive_mode is off.")] bool NeedsRestart = false,
     [Doc("After read: the number of existing backups.")] int Backups = 0,
-    [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null);
+    [Doc("After read: the settings of the newest backup, if it records them.")] BackupPolicy? Policy = null,
+    [Doc("After expire: the labels of the deleted backups.")] IReadOnlyList<string>? Expired = null);
 
 /// <summary>The retention and the schedules of a repository, as in the section <c>backup</c>.</summary>
-public sealed record BackupPolicy(long Retention, string? Schedule = null, string? FullSchedule = null, string? VerifySchedule = null);
+public sealed record BackupPolicy(
+    long Retention, string? Schedule = null, string? FullSchedule = null, string? VerifySchedule = null, long? RetentionDays = null);

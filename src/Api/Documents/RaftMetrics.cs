@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Addresses;
+using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
@@ -148,6 +149,9 @@ internal sealed class RaftMetrics
     /// <summary>The certificates of the node.</summary>
     public CertificateWatch? Certificates { get; init; }
 
+    /// <summary>What the node knows about the repository and the archiver.</summary>
+    public BackupMonitor? Backups { get; init; }
+
     private void SetVip(VipView? known)
     {
         foreach (string[] labels in vip.GetAllLabelValues().ToArray()) vip.RemoveLabelled(labels);
@@ -215,7 +219,7 @@ internal sealed class RaftMetrics
             SetVip(snapshot.Vip);
             SetOperation(snapshot.State);
             SetSites(snapshot.State);
-            backups.Set(snapshot.State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+            backups.Set(snapshot.State, Backups, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
             syncStandbys.Set(sync.Confirmed);
             syncQuorum.Set(snapshot.State.Sync.Quorum);
             syncDegraded.Set(sync.DegradedSinceMs is { } since ? (snapshot.LastTurnMs - since) / 1000d : 0);

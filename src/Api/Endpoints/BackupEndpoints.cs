@@ -11,6 +11,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -24,10 +25,15 @@ internal static class BackupEndpoints
     public static Task List(HttpContext context, ApiContext api)
     {
         (ClusterState state, long now) = (api.View.State, api.Options.Clock.GetUtcNow().ToUnixTimeMilliseconds());
+        RepositoryStatus? status = (api.Node as NodeAgent)?.Backups.Monitor.Status;
+        // The primary knows its own findings a moment before the Raft log does.
+        IEnumerable<MemberProblem> problems = status is null ? BackupHealth.Problems(state, now)
+            : BackupHealth.OfRecord(state, now).Concat(status.Problems);
         return Reply.Json(context, new BackupsResponse(state is { Backups: not null, IsStandbyCluster: false }, BackupHealth.Summary(state, now),
-            [.. BackupHealth.Problems(state, now).Select(static problem => new BackupProblem(problem.Code, problem.Message))],
+            [.. problems.Select(static problem => new BackupProblem(problem.Code, problem.Message))],
             [.. (state.Backups?.Runs ?? []).Select(Describe)],
-            new[] { BackupKind.Full, BackupKind.Diff }.Min(kind => BackupRules.NextTime(state, kind)), BackupRules.NextTime(state, BackupKind.Verify)));
+            new[] { BackupKind.Full, BackupKind.Diff }.Min(kind => BackupRules.NextTime(state, kind)), BackupRules.NextTime(state, BackupKind.Verify),
+            status is null ? null : Describe(status)));
     }
 
     public static async Task Start(HttpContext context, ApiContext api)
@@ -50,11 +56,17 @@ internal static class BackupEndpoints
     {
         RequestRecord.Omit(context);
         if (await RequestFields.ReadAsync<RepositoryRequest>(context) is not { } request) return;
-        if (request is not ({ Step: "check" } or { Step: "write" or "read" or "create" or "clean", Repository: not null }))
+        if (request is not ({ Step: "check" or "list" or "expire" } or { Step: "write" or "read" or "create" or "clean", Repository: not null }))
         {
-            await Reply.Text(context, 400, "step must be check, or one of write, read, create and clean with a repository.");
+            await Reply.Text(context, 400, "step must be check, list or expire, or one of write, read, create and clean with a repository.");
             return;
         }
+        if (request.Keep is < 1 or > BackupSettings.LargestRetention)
+        {
+            await Reply.Text(context, 400, $"keep must be between 1 and {BackupSettings.LargestRetention}.");
+            return;
+        }
+        if (request.Step == "expire") RequestRecord.Keep(context);
         try
         {
             await Reply.Json(context,
@@ -69,14 +81,21 @@ internal static class BackupEndpoints
     private static async Task<RepositoryResponse> StepAsync(BackupManager backups, RepositoryRequest request, CancellationToken cancellation)
     {
         if (request.Step == "check") return new(await backups.CheckAsync(cancellation));
+        if (request.Step == "expire") return new(Expired: await backups.ExpireAsync(request.Keep, request.ReleaseClean == true, cancellation));
+        if (request.Step == "list")
+        {
+            await backups.RefreshAsync(cancellation);
+            return new();
+        }
         RepositoryManager manager = backups.Repositories;
         BackupRepository repository = manager.Named(request.Repository!);
         if (request.Step == "write") return new(NeedsRestart: await manager.WriteProbeAsync(repository, cancellation));
         if (request.Step == "read")
         {
             RepositoryContents contents = await manager.ReadProbesAsync(repository, cancellation);
-            return new(Backups: contents.Backups.Count,
-                Policy: contents.NewestSettings() is { } used ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule) : null);
+            return new(Backups: contents.Backups.Count, Policy: contents.NewestSettings() is { } used
+                ? new(used.Retention, used.Schedule, used.FullSchedule, used.VerifySchedule, used.RetentionDays)
+                : null);
         }
         await (request.Step == "create" ? RepositoryManager.CreateStanzaAsync(repository, cancellation) : manager.CleanAsync(repository, cancellation));
         return new();
@@ -99,6 +118,14 @@ internal static class BackupEndpoints
         }
         await Reply.Text(context, 409, refusal!);
     }
+
+    private static RepositoryInfo Describe(RepositoryStatus status) => new(status.ReadAt.ToUnixTimeMilliseconds(),
+        [
+            .. status.Survey.Contents.Backups.Select(backup => new StoredBackupInfo(
+                backup.Label, backup.IsFull ? "full" : "diff", backup.Ended.ToUnixTimeMilliseconds(), backup.First.Timeline.Value,
+                backup.Bytes, backup.StoredBytes, status.Survey.Own.Contains(backup), backup.HasPageErrors)),
+        ],
+        status.Window?.Select(static period => new RecoveryPeriod(period.Start.ToUnixTimeMilliseconds(), period.End.ToUnixTimeMilliseconds())).ToArray());
 
     private static BackupInfo Describe(BackupRun run) => new(run.Id, NameText.Words(run.Kind), NameText.Words(run.Cause), run.Owner.Value,
         NameText.Words(run.Status), $"The {run.Describe()}.", run.StartedUnixMs, run.IsOpen ? null : run.ChangedUnixMs);

@@ -9,6 +9,7 @@ using Patroni.Raft.Api.Http;
 using Patroni.Raft.Api.Json;
 using Patroni.Raft.Api.Operations;
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Commands;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
@@ -122,7 +123,7 @@ internal static class ConfigEndpoints
     {
         string[] now = StateNotices.OfNow(state) is { } note ? [note] : [];
         return [.. DynamicConfiguration.ReadAccepted(state.Config.Json).Notices.Take(ConfigurationProblem.MaxReported)
-            .Concat(now).Select(SettingNotices.ForHeader)];
+            .Concat(now).Concat(BackupHealth.Notices(state)).Select(SettingNotices.ForHeader)];
     }
 
     private static void SetVersion(HttpContext context, long version) =>

@@ -23,7 +23,11 @@ internal sealed class ApiContext(INode node, ApiOptions options)
     public ApiOptions Options => options;
 
     /// <summary>The product's own metrics of this node.</summary>
-    public RaftMetrics RaftMetrics { get; } = new(node.Snapshot.Scope, node.Snapshot.Self.Value) { Certificates = (node as VoterAgent)?.Certificates };
+    public RaftMetrics RaftMetrics { get; } = new(node.Snapshot.Scope, node.Snapshot.Self.Value)
+    {
+        Certificates = (node as VoterAgent)?.Certificates,
+        Backups = (node as NodeAgent)?.Backups.Monitor,
+    };
 
     /// <summary>The access rules. The host creates them before it listens.</summary>
     /// <exception cref="ApiStartException">A network of the allowlist cannot be read.</exception>

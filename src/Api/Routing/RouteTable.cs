@@ -289,7 +289,7 @@ internal static class RouteTable
             .About("The effective settings and pg_hba rules of this node's PostgreSQL.", "A short digest replaces each value that can be a secret.")
             .Returns<Postgres.Inventory.InstanceInventory>("The inventory.").Returns(503, "PostgreSQL cannot be queried."),
         Route("POST", "/raft/repository", RaftGroup, BackupEndpoints.Repository)
-            .About("Test the backup repository from this node. Used by patroni-raft backup setup and doctor.")
+            .About("Test, read or expire the backup repository from this node. Used by patroni-raft backup and doctor.")
             .Takes<RepositoryRequest>().Returns<RepositoryResponse>("The result.").Returns(Invalid),
         Route("POST", "/raft/inspection", RaftGroup, InspectionEndpoints.Post)
             .About("Run the checks of patroni-raft doctor on this node. Changes nothing.")

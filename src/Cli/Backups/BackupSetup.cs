@@ -17,7 +17,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
 {
     private static readonly TimeSpan StepLimit = TimeSpan.FromSeconds(150), CleanLimit = TimeSpan.FromSeconds(15);
 
-    private static readonly BackupPolicy Defaults = new(0, "0 1 * * *", "0 1 * * SUN", "0 5 * * SUN");
+    // The verification restores a full backup on Sundays, and a differential backup on Wednesdays.
+    private static readonly BackupPolicy Defaults = new(0, "0 1 * * *", "0 1 * * SUN", "0 5 * * WED,SUN");
 
     private readonly BackupClient backups = new(cluster.Api);
     private (string Name, Uri Api)[] members = [];
@@ -25,6 +26,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     public async Task RunAsync(RepositoryChoice choice, int? retention, CancellationToken cancellation)
     {
         ClusterView view = await cluster.ReadAsync(cancellation);
+        retention ??= choice.Retention;
         StateResponse state = (await cluster.Api.GetAsync("/state", cancellation)).Require<StateResponse>();
         DynamicConfiguration settings = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(cancellation)));
         if (WhyRefused(choice, view, state, settings) is { } refusal) throw new CliException(refusal);
@@ -33,6 +35,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         BackupRepository repository = Prepare(choice, former);
         long kept = retention ?? settings.Backup.Retention;
         long lastRun = (await backups.ListAsync(cancellation)).Runs.LastOrDefault()?.Id ?? 0;
+        long? days = choice.RetentionDays ?? settings.Backup.RetentionDays;
         int existing;
         BackupPolicy? inherited;
         try
@@ -43,6 +46,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             (existing, inherited) = (found.Backups, found.Policy);
             // A default must not expire backups. Without recorded settings, all of them and the next one are kept.
             if (retention is null && former?.Location != repository.Location) kept = Math.Max(kept, inherited?.Retention ?? existing + 1);
+            if (former?.Location != repository.Location && state.FeatureLevel >= BackupSettings.RecoveryWindowLevel) days ??= inherited?.RetentionDays;
             if (existing > 0 && former?.Location != repository.Location)
                 Confirm($"The repository already has backups of this database. No other cluster may write to it, and only {kept} full backups will be kept.");
             if (former is not null && IsEncrypted(DurableFile.TryRead(former.OptionsFile)) && !IsEncrypted(choice.Text))
@@ -50,13 +54,14 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
             if (needsRestart) Confirm("Archiving needs a rolling restart, which disconnects the clients once.");
             await StepAsync("create", repository, [.. members.Where(member => member.Name == view.Leader!.Name)], cancellation);
             if (needsRestart) await RestartAsync(view, cancellation);
-            await PatchAsync(Change(settings, repository, (inherited ?? Defaults) with { Retention = kept }), cancellation);
+            await PatchAsync(Change(settings, repository, (inherited ?? Defaults) with { Retention = kept, RetentionDays = days }), cancellation);
         }
         finally
         {
             await Task.WhenAll(members.Select(member => backups.StepAsync(member.Api, new("clean", repository.Name), CleanLimit, cancellation)));
         }
-        terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {kept} full backups.");
+        terminal.Output.WriteLine($"WAL is now archived, and the repository keeps {kept} full backups"
+            + (days is null ? "." : $", and the backups for the last {days} days."));
         if (former is null) terminal.Output.WriteLine(DescribeSchedules(inherited));
         if (choice.HasSecrets) terminal.Output.WriteLine("Keep a copy of the credentials outside the cluster. A restore on new machines needs them.");
         // The primary starts the first backup of a new repository by itself.
@@ -71,6 +76,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     private string? WhyRefused(RepositoryChoice choice, ClusterView view, StateResponse state, DynamicConfiguration settings) =>
         node.IsWitness ? "A witness stores no backup credentials. Run this command on a node with PostgreSQL."
         : state.FeatureLevel < FeatureLevels.BackupsLevel ? "Backups need version 0.4.0. Upgrade every agent first."
+        : state.FeatureLevel < BackupSettings.RecoveryWindowLevel && (choice.RetentionDays is not null || choice.Text.Contains("\n[", StringComparison.Ordinal))
+            ? "A retention in days and sections for single commands need a newer version. Upgrade every agent first."
         : settings.IsStandbyCluster ? "A standby cluster takes no backups. Run this command on the primary cluster."
         : view.Leader is null ? "The cluster has no primary. Run 'patroni-raft explain'."
         : view.IsPaused ? "The cluster is paused. Run 'patroni-raft resume' first."
@@ -108,7 +115,7 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     }
 
     private static string DescribeSchedules(BackupPolicy? inherited) => inherited is null
-        ? "Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Sundays at 05:00."
+        ? "Schedule in UTC: a backup daily at 01:00, a full one on Sundays, and a verification on Wednesdays and Sundays at 05:00."
         : $"Schedules in UTC, from the newest backup: differential {inherited.Schedule ?? "never"}, full {inherited.FullSchedule ?? "never"}, "
             + $"verification {inherited.VerifySchedule ?? "never"}.";
 
@@ -117,6 +124,8 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
     private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, BackupPolicy policy)
     {
         SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{policy.Retention}", SettingScalarKind.Number)));
+        if (policy.RetentionDays is { } days) backup = backup.With("retention_days", new SettingScalar($"{days}", SettingScalarKind.Number));
+        if (settings.Backup.IsDisabled) backup = backup.With("disabled", new SettingNull());
         if (settings.Backup.IsOn) return Map(("backup", backup));
         foreach ((string key, string? schedule) in
             new[] { ("schedule", policy.Schedule), ("full_schedule", policy.FullSchedule), ("verify_schedule", policy.VerifySchedule) })

@@ -5,7 +5,6 @@ using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
 using Patroni.Raft.Cli.Verbs;
 using Patroni.Raft.StateMachine.Configuration;
-using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Backups;
 
@@ -17,6 +16,9 @@ internal static class BackupVerbs
         var full = new Option<bool>("--full") { Description = "Take a full backup instead of a differential one" };
         var detach = new Option<bool>("--no-wait") { Description = "Return when the run has started" };
         Option<string?> format = new Option<string?>("--format", "-f") { Description = "Output format" }.OneOf("pretty", "json");
+        Option<int?> keep = Values.Integer("--keep", "Keep only this many full backups, instead of the configured retention");
+        var release = new Option<bool>("--release-clean") { Description = "Let the last backup without invalid page checksums expire too" };
+        Option<bool> force = ClusterVerb.Force();
         root.Subcommands.Add(new("backup", "Set up, take and verify backups")
         {
             Setup(client, terminal),
@@ -24,21 +26,42 @@ internal static class BackupVerbs
                 (parsed, backups, stop) => StartAsync(parsed.GetValue(full) ? "full" : "diff", parsed, backups, stop)),
             With(new("verify", "Restore the newest backup into a scratch directory") { detach },
                 (parsed, backups, stop) => StartAsync("verify", parsed, backups, stop)),
-            With(new("list", "Show the recent backups and verifications") { format },
-                async (parsed, backups, stop) => Print(await backups.ListAsync(stop), parsed.GetValue(format) == "json", terminal)),
+            WithCluster(new("list", "Show the stored backups, the recovery window and the recent runs") { format },
+                (parsed, cluster, stop) => BackupListing.PrintAsync(cluster, parsed.GetValue(format) == "json", terminal, stop)),
+            WithCluster(new("expire", "Delete the backups and the WAL that the retention no longer keeps") { keep, release, force },
+                ExpireAsync),
             With(new("cancel", "Stop the running backup or verification"),
                 async (_, backups, stop) => terminal.Output.WriteLine((await backups.ChangeAsync(null, stop)).Message)),
         });
 
-        Command With(Command command, Func<ParseResult, BackupClient, CancellationToken, Task> action)
+        Command With(Command command, Func<ParseResult, BackupClient, CancellationToken, Task> action) =>
+            WithCluster(command, (parsed, cluster, stop) => action(parsed, new(cluster.Api), stop));
+
+        Command WithCluster(Command command, Func<ParseResult, ClusterClient, CancellationToken, Task> action)
         {
             command.SetAction(async (parsed, stop) =>
             {
                 using ClusterClient cluster = (await ClusterVerb.OpenAsync(client, parsed, null, stop)).Cluster;
-                await action(parsed, new(cluster.Api), stop);
+                await action(parsed, cluster, stop);
                 return 0;
             });
             return command;
+        }
+
+        async Task ExpireAsync(ParseResult parsed, ClusterClient cluster, CancellationToken cancellation)
+        {
+            var request = new RepositoryRequest("expire", Keep: parsed.GetValue(keep), ReleaseClean: parsed.GetValue(release));
+            if (request.Keep is < 1 or > BackupSettings.LargestRetention)
+                throw new CliException($"--keep must be between 1 and {BackupSettings.LargestRetention}.", 2);
+            if ((await cluster.ReadAsync(cancellation)).Leader is not { } leader || ClusterView.Api(leader) is not { } primary)
+                throw new CliException("The cluster has no primary. Run 'patroni-raft explain'.");
+            if ((request.Keep is not null || request.ReleaseClean == true) && !parsed.GetValue(force)
+                && !terminal.Confirm("Recovery to the times of the deleted backups will be impossible. Delete them?"))
+                throw new CliException("Aborting; nothing has changed.");
+            RepositoryResponse answer = await new BackupClient(cluster.Api).StepAsync(primary, request, TimeSpan.FromHours(1), cancellation);
+            terminal.Output.WriteLine(answer.Problem is { } problem ? throw new CliException($"The expiry failed: {problem.TrimEnd('.')}.")
+                : answer.Expired is [_, ..] labels ? $"Deleted the backups {string.Join(", ", labels)}, and the WAL that only they needed."
+                : "No backup has expired. 'patroni-raft backup list' shows the stored backups.");
         }
 
         async Task StartAsync(string kind, ParseResult parsed, BackupClient backups, CancellationToken cancellation)
@@ -69,20 +92,5 @@ internal static class BackupVerbs
             return 0;
         });
         return command;
-    }
-
-    private static void Print(BackupsResponse backups, bool asJson, Terminal terminal)
-    {
-        if (asJson)
-        {
-            terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(backups)));
-            return;
-        }
-        static string Next(long? unixMs) =>
-            unixMs is not { } time ? "not scheduled" : time <= DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() ? "due" : TimeText.Utc(time);
-        foreach (BackupInfo run in backups.Runs) terminal.Output.WriteLine($"{TimeText.Utc(run.StartedUnixMs)}  {run.Cause,-9} {run.Message}");
-        terminal.Output.WriteLine($"{char.ToUpperInvariant(backups.Summary[0])}{backups.Summary[1..]}.");
-        if (backups.Enabled) terminal.Output.WriteLine($"Next backup: {Next(backups.NextBackupUnixMs)}; next verification: {Next(backups.NextVerificationUnixMs)}.");
-        foreach (BackupProblem problem in backups.Problems) terminal.Error.WriteLine($"Warning: {problem.Message} [{problem.Code}]");
     }
 }

@@ -22,8 +22,9 @@ internal static class BackupChecklist
                 (await new BackupClient(api).StepAsync(ClusterView.Api(member)!, new("check"), Limit, cancellation)).Problem) with
             { Node = member.Name });
         Finding[] found = await Task.WhenAll(archives);
-        // The primary's check may have recorded a gap.
-        backups = await api.TryReadAsync<BackupsResponse>(api.Nodes[0], "/backups", cancellation) ?? backups;
+        // The primary's check may have found a gap or another problem.
+        Uri asked = (view.Leader is { } leader ? ClusterView.Api(leader) : null) ?? api.Nodes[0];
+        backups = await api.TryReadAsync<BackupsResponse>(asked, "/backups", cancellation) ?? backups;
         return
         [
             new("backups", backups is { Enabled: true, Problems: [] } ? Ok : Warning, backups.Summary),

@@ -4,6 +4,7 @@ using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -23,7 +24,8 @@ internal static class ClusterChecklist
             : null);
         foreach (ClusterMember member in view.All)
         {
-            string problems = string.Join("; ", ClusterView.Problems(member).Where(static problem => problem.Code != ProblemCodes.Collation)
+            string problems = string.Join("; ", ClusterView.Problems(member)
+                .Where(static problem => problem.Code != ProblemCodes.Collation && !BackupHealth.IsBackupCode(problem.Code))
                 .Select(static problem => $"{problem.Message} [{problem.Code}]"));
             bool serves = member.State is "streaming" or "in archive recovery" || (member.State == "running" && ClusterView.IsLeader(member));
             bool isReserve = ClusterView.Problems(member).Any(static problem => problem.Code == "upgrade.reserve");

@@ -36,6 +36,8 @@ internal static class HelpDetails
         "fence" => "The fence survives restarts of the agent and the host. Fencing the leader causes a failover. "
             + "The exit code is 1 if the member has not yet confirmed that PostgreSQL stopped.",
         "members" => "'Last seen' is the time since the Raft leader last had contact with the voter.",
+        "expire" when command.Parents.Any(static parent => parent.Name == "backup") =>
+            "Old backups also expire after each backup. The command is refused if another cluster has written to the repository.",
         "expire" => "If PostgreSQL is still running on that node, this command causes split brain. "
             + "The command is refused if the leader is reporting, or if the lease will expire normally.",
         "force-new-cluster" => "Raft log entries that only the other voters have are lost. Stop all agents first. "

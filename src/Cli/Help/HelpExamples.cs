@@ -70,6 +70,7 @@ internal static class HelpExamples
         "backup now --full",
         "backup verify",
         "backup list",
+        "backup expire --keep 1",
         "backup cancel",
         "dr status",
         "dr rebuild --check",

@@ -9,6 +9,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Operations;
@@ -35,6 +36,9 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     /// <summary>Only backups that ended before this time are used.</summary>
     public DateTimeOffset? BackupBefore { get; init; }
 
+    /// <summary>The label of the backup that the operator selected; null for the newest backup that leads to the target.</summary>
+    public string? Backup { get; init; }
+
     /// <summary>Restores beside the data in use, which nobody notices.</summary>
     public async Task BeginAsync(RecoveryTarget target, string? name, CancellationToken cancellation)
     {
@@ -45,18 +49,14 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
                 + "Wait for it, or stop it with --cancel.");
         }
 
-        var method = Method(name);
+        BackupRepository? repository = name is null or BackupRepository.Program ? settings.Repository : null;
+        if (repository is null && Backup is not null)
+            throw new CliException("--backup needs the repository of 'backup setup'. With another tool, use --backup-before.", 2);
+        var method = repository?.RestoreMethodFor("restore") ?? Method(name);
         RestoreSite site = await AskPostgresAsync(() => copy.SurveyAsync(cancellation));
         if (RestoreRules.WhyNotBegun(site, method.Name, method.MapTablespaces) is { } refusal)
         {
             throw new CliException(refusal);
-        }
-
-        // A restore can take hours, and the repository already knows the version.
-        if (settings.Repository is { } repository && method == repository.RestoreMethod && target.Time is { } time)
-        {
-            RepositoryContents contents = await new PgBackRest(repository).ReadAsync(cancellation);
-            if (copy.WhyOtherVersion(contents.Backups.LastOrDefault(one => one.Ended < time)?.Major) is { } mismatch) throw new CliException(mismatch);
         }
 
         var ends = await TimelineEnds.ReadAsync(cluster, cancellation);
@@ -66,9 +66,10 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(unplanned!);
         }
 
+        if (repository is not null) plan = await ChooseBackupsAsync(repository, plan, cancellation);
         terminal.Output.WriteLine(
             $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
-            + $"using {(method == settings.Repository?.RestoreMethod ? settings.Repository.Location : "bootstrap." + method.Name)}.");
+            + $"using {(repository is null ? "bootstrap." + method.Name : $"the backup {plan.Backups[0].Label} in {repository.Location}")}.");
         terminal.Output.WriteLine("PostgreSQL keeps running. The cluster does not change until you run 'restore --accept'.");
         Confirm("Start the restore?");
         using var interrupted = new CancellationTokenSource();
@@ -257,9 +258,21 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             : view;
     }
 
+    /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
+    private async Task<RecoveryPlan> ChooseBackupsAsync(BackupRepository repository, RecoveryPlan plan, CancellationToken cancellation)
+    {
+        IReadOnlyList<StoredBackup> stored = (await new PgBackRest(repository).ReadAsync(cancellation)).Backups;
+        var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
+        if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
+        plan = plan with { Backups = copy.CandidatesIn(stored, plan, request) };
+        if (plan.Backups.IsEmpty) throw new CliException(RecoveryPlanner.NoBackup(stored, request, plan.History.Timeline).Message);
+        if (plan.Backups[0].HasPageErrors)
+            terminal.Error.WriteLine($"Warning: The backup {plan.Backups[0].Label} has pages with invalid checksums. To start from an older backup, use --backup.");
+        return plan;
+    }
+
     private CustomBootstrap Method(string? name)
     {
-        if (name is null or BackupRepository.Program && settings.Repository is { } repository) return repository.RestoreMethod;
         var all = node.Bootstrap.Methods;
         var known = string.Join(", ", all.Select(static method => method.Name));
         return name is not null

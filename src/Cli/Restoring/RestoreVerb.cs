@@ -32,6 +32,7 @@ internal static class RestoreVerb
             CustomParser = Values.WholeNumber<uint>("--timeline"),
         };
         var before = new Option<string?>("--backup-before") { Description = "Start from a backup that ended before this time (ISO 8601)", HelpName = "TIME" };
+        var backup = new Option<string?>("--backup") { Description = "Start from this backup of 'backup list'", HelpName = "LABEL" };
         var accept = new Option<bool>("--accept")
         {
             Description =
@@ -48,7 +49,7 @@ internal static class RestoreVerb
         var force = ClusterVerb.Force();
         var check = OperationDisplay.Check();
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
-            { to, named, latest, timeline, before, accept, cancel, method, name, force, check };
+            { to, named, latest, timeline, before, backup, accept, cancel, method, name, force, check };
         command.Validators.Add(result =>
         {
             int Given(params Option[] options) => options.Count(option => result.GetResult(option) is { Implicit: false });
@@ -63,6 +64,10 @@ internal static class RestoreVerb
             else if (Given(before) > Given(to, named, latest))
             {
                 result.AddError("--backup-before requires --to, --to-name or --latest.");
+            }
+            else if (Given(backup) > Given(to, named, latest))
+            {
+                result.AddError("--backup requires --to, --to-name or --latest.");
             }
             else if (Given(check) > Given(accept))
             {
@@ -81,6 +86,7 @@ internal static class RestoreVerb
             {
                 IsForced = parsed.GetValue(force),
                 Timeline = parsed.GetValue(timeline) is { } number ? new(number) : null,
+                Backup = parsed.GetValue(backup),
                 BackupBefore = ClusterVerb.Scheduled(parsed.GetValue(before)),
             };
             var target = parsed.GetValue(to) is { } time ? RecoveryTarget.At(Past(time))

@@ -33,19 +33,14 @@ internal static class SetupVerbs
         var command = new Command("init", "Create a cluster with this machine as its first node")
             { scope, production, vip, adopt, dsn, rejectPlain, locale };
         options.AddTo(command);
-        var source = new RepositoryOptions("--from-repo", "Restore the data from a backup repository");
-        Option<string?> to = SetupOptions.Text("--to", "TIME", "With --from-repo: stop the recovery at this time (ISO 8601)");
-        var lossy = new Option<bool>("--accept-data-loss") { Description = "With --from-repo: stop at missing or damaged WAL" };
-        source.AddTo(command, to, lossy);
+        var source = new RebuildOptions();
+        source.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
             SetupChoices choices = options.Read(parsed, client);
-            RecoveryChoice? recovery = source.Read(parsed, terminal) is { } repository
-                ? new(repository, ClusterVerb.Scheduled(parsed.GetValue(to)), parsed.GetValue(lossy))
-                : null;
-            if (recovery is null) SetupOptions.Refuse(parsed, "without --from-repo", to, lossy);
+            RecoveryChoice? recovery = source.Read(parsed, terminal);
+            if (recovery is null) SetupOptions.Refuse(parsed, "without --from-repo", source.Related);
             else SetupOptions.Refuse(parsed, "with --from-repo", adopt, locale);
-            if (recovery?.Time is not null) SetupOptions.Refuse(parsed, "with --to", lossy);
             if (!parsed.GetValue(production)) SetupOptions.Refuse(parsed, "without --production", rejectPlain);
             if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn, rejectPlain);
             else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);

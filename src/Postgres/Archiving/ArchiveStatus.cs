@@ -24,6 +24,20 @@ public sealed class ArchiveStatus(string dataDir)
         }
     }
 
+    /// <summary>When the oldest waiting file was marked, in UTC; null if no file waits.</summary>
+    public DateTime? WaitingSince()
+    {
+        try
+        {
+            return Marked(".ready").Min(StringComparer.Ordinal) is { } oldest
+                && new FileInfo(Path.Combine(directory, oldest + ".ready")) is { Exists: true } mark ? mark.LastWriteTimeUtc : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>Marks the segment of the shutdown checkpoint as waiting, although it is not full.</summary>
     public void AddLastSegment(ControlData control)
     {

@@ -1,4 +1,3 @@
-using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
@@ -16,30 +15,31 @@ public static class ArchiveAudit
         $"{repository.Location} has no stanza {repository.Stanza}; mount the repository, or run 'patroni-raft backup setup' again if it was emptied";
 
     /// <summary>On the primary: the files that a recovery from the newest backup would miss, or null.</summary>
-    /// <param name="settings">An instance with a repository.</param>
-    /// <param name="state">A state from before the call, so that the listing includes all WAL that the state calls archived.</param>
+    /// <param name="repository">The cluster's repository.</param>
+    /// <param name="survey">Its contents.</param>
+    /// <param name="state">A state from before the survey, so that the listing includes all WAL that the state calls archived.</param>
     /// <param name="cancellation">Ends the search.</param>
     /// <exception cref="IOException">The repository cannot be read.</exception>
-    public static async Task<string?> FindGapAsync(PostgresSettings settings, ClusterState state, CancellationToken cancellation)
+    public static async Task<string?> FindGapAsync(
+        BackupRepository repository, RepositorySurvey survey, ClusterState state, CancellationToken cancellation)
     {
-        var tool = new PgBackRest(settings.Repository!);
-        RepositoryContents contents = await tool.ReadAsync(cancellation);
-        bool searches = state is { Backups: { FullDue: null, Open: null }, IsStandbyCluster: false } && state.Leader == settings.Name;
-        if (!contents.Exists) return searches ? NoStanza(settings.Repository!) : throw new IOException(NoStanza(settings.Repository!));
-        if (!searches) return null;
-        if (contents.Backups is not [.., var newest] || newest.SystemIdentifier != state.SystemIdentifier) return "the repository has no backup of this cluster";
+        var tool = new PgBackRest(repository);
+        RepositoryContents contents = survey.Contents;
+        if (!contents.Exists) return NoStanza(repository);
+        if (survey is not { Own: [var newest, ..], Archive: { } stored }) return "the repository has no backup of this cluster";
+        // New replicas start from the last backup. With a rival, the two clusters would outdo each other until the repository is full.
+        if (survey.Rivals.IsEmpty && contents.Backups[^1] != newest)
+            return $"the newest backup {contents.Backups[^1].Label} does not lead to the cluster's timeline";
         // pgBackRest lists a backup even if its directory is gone.
         foreach (string label in newest.References.Append(newest.Label))
         {
             if (contents.Backups.FirstOrDefault(one => one.Label == label) is not { } part || !await tool.IsCompleteAsync(part, cancellation))
                 return $"files of the backup {label} are missing or truncated";
         }
-        if (ArchiveState.Of(state) is not { } archive || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;
-        string? text = archive.Timeline.Value == 1 ? ""
-            : DurableFile.ReadOrNull(Path.Combine(settings.DataDir, "pg_wal", TimelineHistory.FileName(archive.Timeline)));
-        if (text is null || TimelineHistory.Parse(archive.Timeline, text) is not { } history) return null;
-        WalSet missing = BackupRules.ExpectedWal(first.First, history.Forks, archive)
-            - await tool.ListWalSinceAsync(newest with { SegmentBytes = archive.SegmentBytes }, cancellation);
+        if (ArchiveState.Of(state) is not { } archive || archive.Timeline != survey.Path.Timeline
+            || (archive.Timeline.Value > 1 && survey.Path.Branches.IsEmpty)
+            || SegmentRange.Parse(newest.FirstSegment, archive.SegmentBytes) is not { } first) return null;
+        WalSet missing = BackupRules.ExpectedWal(first.First, survey.Path.Forks, archive) - stored.Files;
         return missing.IsEmpty ? null
             : $"the archive lacks WAL {missing.Ranges[0].Describe(archive.SegmentBytes)}, so a recovery from the backup {newest.Label} ends there";
     }

@@ -26,8 +26,13 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
     /// <summary>Kills the programs that a crashed agent has left running.</summary>
     public static void KillLeftovers(PostgresSettings settings) => new WriterMark(MarkOf(settings)).Kill();
 
-    /// <summary>Takes a backup, and returns its description.</summary>
-    public async Task<string> TakeAsync(BackupRun run, string configJson, CancellationToken cancellation)
+    /// <summary>Takes a backup, expires old backups, and returns a description.</summary>
+    /// <param name="run">The run.</param>
+    /// <param name="configJson">The dynamic configuration, which the backup records.</param>
+    /// <param name="survey">Reads the repository, and reports its problems.</param>
+    /// <param name="cancellation">Kills the work.</param>
+    public async Task<string> TakeAsync(
+        BackupRun run, string configJson, Func<PgBackRest, Task<RepositorySurvey>> survey, CancellationToken cancellation)
     {
         using var login = new ToolLogin(settings, purpose: "backup");
         PostgresAddress address = LocalServer.RunningAddress(settings, settings.Superuser);
@@ -41,11 +46,12 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         }
         var tool = new PgBackRest(repository) { Limit = LimitOf("pgBackRest") };
         Begin($"reading the repository {repository.Location}");
-        RepositoryContents before = await tool.ReadAsync(cancellation);
-        if (!before.Exists) throw new IOException(ArchiveAudit.NoStanza(repository));
-        bool isExtra = before.Backups.Count > 0 && run.Cause is not (BackupCause.Schedule or BackupCause.Operator);
-        IEnumerable<bool> earlier = before.Backups.Where(static one => one.IsFull).Select(static one => one.IsExtra);
-        long kept = Math.Min(BackupRules.KeptFullBackups(backup.Retention, isFull ? earlier.Append(isExtra) : earlier), BackupSettings.LargestRetention);
+        RepositorySurvey before = await survey(tool);
+        if (!before.Contents.Exists) throw new IOException(ArchiveAudit.NoStanza(repository));
+        // pgBackRest bases a differential backup on the last full backup, even if another cluster has taken that one.
+        bool lacksBase = !isFull && before.Contents.Backups.LastOrDefault(static one => one.IsFull) is { } basis && !before.Own.Contains(basis);
+        if (lacksBase) (isFull, type) = (true, "full");
+        bool isExtra = before.Contents.Backups.Count > 0 && (lacksBase || run.Cause is not (BackupCause.Schedule or BackupCause.Operator));
         await ArchiveAsync(cancellation);
         if (isFull) await ArchiveHistoriesAsync(tool, repository, cancellation);
 
@@ -53,7 +59,9 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         string config = Convert.ToBase64String(Encoding.UTF8.GetBytes(configJson));
         ChildSpec spec = tool.Spec(
         [
-            $"--type={type}", $"--repo1-retention-full={kept}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
+            $"--type={type}", $"--pg1-port={address.Port}", $"--pg1-database={settings.Database}",
+            "--no-expire-auto", $"--repo1-retention-full={BackupSettings.LargestRetention}",
+            $"--annotation={RepositoryContents.MemberKey}={settings.Name}",
             $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
             .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
             .. isExtra ? (string[])[$"--annotation={RepositoryContents.ExtraKey}={NameText.Words(run.Cause)}"] : [],
@@ -62,11 +70,22 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         await tool.RunAsync(spec with { Environment = variables, WritesTo = MarkOf(settings) }, line =>
         {
             if (Percentage().Match(line) is { Success: true, Value: var percent })
-                Begin(percent == "100" ? "archiving the last WAL, and expiring old backups" : $"copied {percent} %");
+                Begin(percent == "100" ? "archiving the last WAL" : $"copied {percent} %");
         }, cancellation);
-        if ((await tool.ReadAsync(cancellation)).Backups is not [.., var newest] all) throw new IOException("the repository does not list the new backup");
+        Begin("expiring old backups");
+        RepositorySurvey after = await survey(tool);
+        if (after.Own is not [var newest, ..]) throw new IOException("the repository does not list the new backup");
+        IReadOnlyList<StoredBackup> all = after.Contents.Backups;
+        // pgBackRest would count the backups of both clusters, and delete the WAL of the cluster with the lower timeline.
+        string? rival = after.DescribeRival(repository);
+        if (rival is null && tool.ExpiresAfterBackups)
+        {
+            long kept = RetentionRules.Configured(backup, all, DateTimeOffset.UtcNow);
+            all = await BackupExpiry.RunAsync(tool, all, kept, releasesClean: false, cancellation);
+        }
         return $"{newest.Label}, {newest.Bytes >> 20} MiB; the oldest backup is from {TimeText.Utc(all[0].Ended)}"
-            + (newest.HasPageErrors ? ". Warning: pages with invalid checksums were copied; run pg_amcheck" : "");
+            + (newest.HasPageErrors ? ". Warning: pages with invalid checksums were copied; see 'patroni-raft backup list'" : "")
+            + (rival is null ? "" : $". Warning: no backup was expired, because {rival}");
     }
 
     /// <summary>Archives all WAL up to now. Returns a position before the last record, and the last segment.</summary>

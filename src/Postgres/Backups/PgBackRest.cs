@@ -2,15 +2,15 @@ using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
-using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.StateMachine.Backups;
 
 namespace Patroni.Raft.Postgres.Backups;
 
 /// <summary>Runs pgBackRest for a repository. Every failure is an <see cref="IOException"/> whose message contains no credential.</summary>
 public sealed partial class PgBackRest(BackupRepository repository)
 {
-    private const int ParallelListings = 8;
     private const string Manifest = "backup.manifest";
     private static readonly Version Oldest = new(2, 41);
 
@@ -18,15 +18,23 @@ public sealed partial class PgBackRest(BackupRepository repository)
     private static readonly string[] Defaults =
         ["start-fast=y", "resume=n", "repo1-bundle=y", "compress-type=lz4", "archive-timeout=600", "log-level-file=off", "log-timestamp=n"];
 
+    private static readonly string[] UsedCommands = ["archive-push", "archive-get", "backup", "expire", "restore"];
+
     /// <summary>The limit of each call. pgBackRest itself retries a request to S3 for up to two minutes.</summary>
     public ProgressLimit Limit { get; init; } = new("pgBackRest", TimeSpan.FromMinutes(3));
+
+    /// <summary>The repository.</summary>
+    public BackupRepository Repository => repository;
+
+    /// <summary>False if the operator has set <c>expire-auto=n</c>, so that only <c>backup expire</c> deletes backups.</summary>
+    public bool ExpiresAfterBackups => !Options.Contains("expire-auto=n");
 
     private string[] Options => File.ReadAllLines(repository.OptionsFile);
 
     /// <summary>Whether an option holds a credential.</summary>
     public static bool IsSecret(string name) => SecretName().IsMatch(name);
 
-    /// <summary>Stores the shared options, as lines of the form <c>name=value</c>.</summary>
+    /// <summary>Stores the shared options: lines of the form <c>name=value</c>, and then the sections of single commands.</summary>
     public void SaveOptions(string text)
     {
         StateDirectory.Create(repository.Home);
@@ -36,28 +44,33 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Generates the member's configuration and restore script from the shared options.</summary>
     public void Configure(string dataDir)
     {
-        string[] options = [.. Options, .. Defaults, $"lock-path={repository.Home}/lock", $"spool-path={repository.Home}/spool"];
+        string[] global = [.. Options.TakeWhile(static line => !line.StartsWith('['))];
+        string[] options = [.. global, .. Defaults, $"lock-path={repository.Home}/lock", $"spool-path={repository.Home}/spool"];
         // The agent chooses the timeline afterwards, so pgBackRest must not judge the backup by the newest timeline.
         DurableFile.WriteIfChanged(repository.RestoreScript, $$"""
-            time= tablespaces= label=
+            time= tablespaces= label= reset=
             for argument; do
               case $argument in
                 --datadir=*) directory=${argument#*=} ;;
                 --target-time=*) time=${argument#*=} ;;
                 --set=*) label=$argument ;;
+                --reset=*) reset=${argument#*=} ;;
+                --spool=*) export PGBACKREST_SPOOL_PATH="${argument#*=}" ;;
                 --tablespaces=*) tablespaces=${argument#*=} ;;
               esac
             done
             {{repository.Command}} --pg1-path="$directory" --target-timeline=current $label \
               ${time:+--type=time "--target=$time"} ${tablespaces:+"--tablespace-map-all=$tablespaces"} restore || exit
             # A new cluster has its own recovery settings, which those of pgBackRest would override.
-            [ -z "$label" ] || sed -i '/^restore_command/d; /^recovery_target/d' "$directory/postgresql.auto.conf"
+            [ -z "$label" ] || sed -i '/^restore_command/d; /^recovery_target/d' "$directory/postgresql.auto.conf" || exit
+            # ALTER SYSTEM would override the parameters that the operator has chosen for a new cluster.
+            [ -z "$reset" ] || sed -Ei "/^[[:space:]]*($reset)[[:space:]=]/Id" "$directory/postgresql.auto.conf"
 
             """);
         DurableFile.WriteIfChanged(repository.ConfigFile, $"""
             # Generated. To change an option, run 'patroni-raft backup setup' again.
             [global]
-            {string.Join('\n', options.DistinctBy(static line => line.Split('=')[0]))}
+            {string.Join('\n', options.DistinctBy(static line => line.Split('=')[0]).Concat(Options.Skip(global.Length)))}
 
             [{repository.Stanza}]
             pg1-path={dataDir.TrimEnd('/')}
@@ -74,27 +87,46 @@ public sealed partial class PgBackRest(BackupRepository repository)
         // The listing is empty, so any output is a warning. A misspelled option could leave the backups unencrypted.
         if (await RunAsync(["--log-level-console=warn", "repo-ls", $"absent-{Guid.NewGuid():N}"], cancellation) is { Length: > 0 } warning)
             throw new IOException($"pgBackRest does not accept the options: {Mask(warning)}");
+        // A command parses only the options that it uses. Its help does the same, and changes nothing.
+        foreach (string command in UsedCommands)
+        {
+            string help = await RunAsync(["--log-level-console=warn", "help", command], cancellation);
+            if (help.Split('\n').FirstOrDefault(static line => line.Contains("WARN: ", StringComparison.Ordinal)) is { } complaint)
+                throw new IOException($"pgBackRest does not accept the options for {command}: {Mask(complaint)}");
+        }
+    }
+
+    /// <summary>Checks the spool directories that the operator has chosen. Only asynchronous archiving would try them.</summary>
+    public void CheckSpool()
+    {
+        foreach (string path in Options.Select(static line => line.Split('=', 2)).Where(static option => option is ["spool-path", _])
+            .Select(static option => option[1]))
+        {
+            string existing = path;
+            while (!Path.Exists(existing) && Path.GetDirectoryName(existing) is { } parent) existing = parent;
+            if (DirectoryAccess.WhyNotWritten(existing) is { } problem)
+                throw new IOException($"spool-path {path} cannot be used: {problem}; create the directory, or remove the option");
+        }
     }
 
     /// <summary>Reads the cluster's stanza, or another one.</summary>
     public Task<RepositoryContents> ReadAsync(CancellationToken cancellation, string? stanza = null) =>
         ReadJsonAsync(["info"], stanza, info => RepositoryContents.Parse(info, Mask), cancellation);
 
-    /// <summary>The archived WAL files of a backup's database system.</summary>
-    public Task<WalSet> ListWalAsync(StoredBackup backup, CancellationToken cancellation) => ListWalAsync(backup, "", null, cancellation);
+    /// <summary>The files in which a backup found invalid page checksums.</summary>
+    public Task<IReadOnlyList<string>> ReadDamagedFilesAsync(string label, CancellationToken cancellation) =>
+        ReadJsonAsync([$"--set={label}", "info"], null,
+            info => RepositoryContents.Parse(info, Mask).Backups.FirstOrDefault(one => one.Label == label)?.DamagedFiles ?? [], cancellation);
 
-    /// <summary>The history files, and at least the segments from a backup on. The many directories of older WAL are not read.</summary>
-    public async Task<WalSet> ListWalSinceAsync(StoredBackup backup, CancellationToken cancellation)
-    {
-        List<string> directories = [];
-        WalSet found = await ListWalAsync(backup, "", directories, cancellation);
-        // A directory has the first 16 digits of its segments as its name.
-        foreach (string[] some in directories.Where(name => string.CompareOrdinal(name, backup.FirstSegment[..16]) >= 0).Chunk(ParallelListings))
-        {
-            foreach (WalSet part in await Task.WhenAll(some.Select(name => ListWalAsync(backup, name, null, cancellation)))) found += part;
-        }
-        return found;
-    }
+    /// <summary>The entries of a directory below the stanza's archive. Only files have a modification time.</summary>
+    public Task<(string Name, DateTimeOffset Time)[]> ListArchiveAsync(string directory, CancellationToken cancellation) =>
+        ReadJsonAsync(["repo-ls", $"archive/{repository.Stanza}/{directory}"], null, static entries => entries.EnumerateObject()
+            .Select(static entry => (entry.Name, DateTimeOffset.FromUnixTimeSeconds(
+                entry.Value.TryGetProperty("time", out JsonElement time) ? time.GetInt64() : 0))).ToArray(), cancellation);
+
+    /// <summary>The text of a file below the stanza's archive.</summary>
+    public Task<string> ReadArchivedAsync(string file, CancellationToken cancellation) =>
+        RunAsync(["--log-level-console=off", "--log-level-stderr=error", "repo-get", $"archive/{repository.Stanza}/{file}"], cancellation);
 
     /// <summary>Whether the repository has the manifest of a backup, and as many bytes as pgBackRest stored. No file is read.</summary>
     public Task<bool> IsCompleteAsync(StoredBackup backup, CancellationToken cancellation) =>
@@ -139,22 +171,6 @@ public sealed partial class PgBackRest(BackupRepository repository)
         {
             throw new IOException($"the output of 'pgbackrest {string.Join(' ', command)}' has an unknown format: {ErrorText.Of(error)}", error);
         }
-    }
-
-    /// <summary>Lists a directory of the archive. With <paramref name="subdirectories"/>, their names are collected instead of their files.</summary>
-    private async Task<WalSet> ListWalAsync(StoredBackup backup, string directory, List<string>? subdirectories, CancellationToken cancellation)
-    {
-        List<SegmentRange> found = [];
-        string[] command = ["repo-ls", Path.Join("archive", repository.Stanza, backup.ArchiveId, directory)];
-        await RunAsync(Spec(subdirectories is null ? ["--recurse", .. command] : command), line =>
-        {
-            if (line.Length == 16 && line.All(char.IsAsciiHexDigitUpper)) subdirectories?.Add(line);
-            if (line.EndsWith(".tmp", StringComparison.Ordinal)) return;
-            if (SegmentRange.Parse(Path.GetFileName(line).Split('-')[0], backup.SegmentBytes) is not { } file) return;
-            if (found is [.., var last] && (last.Timeline, last.End) == (file.Timeline, file.First)) found[^1] = last with { End = file.End };
-            else found.Add(file);
-        }, cancellation);
-        return new(found);
     }
 
     [GeneratedRegex("-(key|secret|token|pass|passphrase|account|role)$")]

@@ -9,6 +9,9 @@ namespace Patroni.Raft.Postgres.Backups;
 /// </summary>
 public sealed class RebuildFetcher(BackupRepository repository)
 {
+    /// <summary>The purpose for <see cref="BackupRepository.RestoreMethodFor"/>.</summary>
+    public const string Purpose = "rebuild";
+
     private string OccupiedFile => Path.Combine(repository.Home, "occupied");
 
     /// <summary>The tablespace directory because of which the command has stopped the recovery, or null.</summary>
@@ -22,7 +25,7 @@ public sealed class RebuildFetcher(BackupRepository repository)
         string script = Path.Combine(repository.Home, "fetch");
         // Only status 1 means that the archive has no such file. A status above 125 stops the recovery.
         DurableFile.Write(script, $$"""
-            {{repository.Command}} archive-get "$1" "$2" || exit {{(acceptsDamage ? "" : "$(($? == 1 ? 1 : 126))")}}
+            {{repository.CommandFor(Purpose)}} archive-get "$1" "$2" || exit {{(acceptsDamage ? "" : "$(($? == 1 ? 1 : 126))")}}
             case $1 in *.history) exit ;; esac
             segment={{Quote(repository.Home)}}/$1
             ln -sf "$PWD/$2" "$segment" || exit 126

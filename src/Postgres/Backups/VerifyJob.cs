@@ -2,6 +2,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.State;
@@ -22,12 +23,14 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
         CleanUp();
         PgBackRest? tool = settings.Repository is { } repository ? new(repository) { Limit = job.LimitOf("pgBackRest") } : null;
         job.Begin("checking the repository and the free space");
-        await RequireRepositoryAsync();
+        IReadOnlyList<StoredBackup> stored = await RequireRepositoryAsync();
         var copy = new RestoredCopy(settings, CreateScratch(backup)) { Limit = job.LimitOf("the restore") };
         if (RestoreRules.WhyNotBegun(await copy.SurveyAsync(cancellation), method.Name, method.MapTablespaces) is { } refusal) throw new IOException(refusal);
         (RecoveryPlan? plan, string? problem) = await copy.PlanAsync(
             RecoveryTarget.AtPosition(run.Target), ArchivedWal.TimelineOf(run.Segment), new Dictionary<TimelineId, DateTimeOffset>(), cancellation);
         if (plan is null) throw new IOException(problem);
+        // A fallback to an older backup would hide damage.
+        if (tool is not null) plan = plan with { Backups = [.. copy.CandidatesIn(stored, plan, new RecoveryRequest()).Take(1)] };
 
         job.Begin($"restoring the newest backup, and replaying WAL to {run.Target}");
         long startedMs = BootClock.NowMs;
@@ -40,7 +43,7 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
             await RequireRepositoryAsync();
             return run with { Status = BackupStatus.Unrestorable, Detail = tool?.Mask(problem) ?? $"the cause is in the agent's log on {settings.Name}" };
         }
-        string result = $"restored and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
+        string result = $"restored {(plan.Backups is [var used] ? used.Label + " " : "")}and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
         if (backup.VerifyCommand is { } check)
         {
             // The command is idle while the server works for it, so it has no limit.
@@ -49,9 +52,11 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
         }
         return run with { Status = BackupStatus.Succeeded, Detail = result };
 
-        async Task RequireRepositoryAsync()
+        async Task<IReadOnlyList<StoredBackup>> RequireRepositoryAsync()
         {
-            if (tool is not null && !(await tool.ReadAsync(cancellation)).Exists) throw new IOException(ArchiveAudit.NoStanza(settings.Repository!));
+            if (tool is null) return [];
+            RepositoryContents contents = await tool.ReadAsync(cancellation);
+            return contents.Exists ? contents.Backups : throw new IOException(ArchiveAudit.NoStanza(settings.Repository!));
         }
     }
 

@@ -53,6 +53,12 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
     /// </summary>
     public Action<string>? CopyWarning { get; init; }
 
+    /// <summary>The exit status of the custom method, once it has ended.</summary>
+    public int? MethodStatus { get; private set; }
+
+    /// <summary>For a copy: the commit time of the last transaction that recovery replayed, or null.</summary>
+    public string? LastTransaction { get; private set; }
+
     /// <summary>Runs it. Cancelling kills what runs and moves the directory away.</summary>
     public async Task<BootstrapResult> RunAsync(CancellationToken cancellation = default)
     {
@@ -164,6 +170,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
         var limit = ProgressLimit.OfCommand($"the bootstrap method {method.Name}", Stalled);
         ToolResult result = await Tool.RunAsync(spec with { Progress = limit }, cancellation: cancellation);
         cancellation.ThrowIfCancellationRequested();
+        MethodStatus = result.Exit?.Code;
         if (!result.IsSuccess) return $"bootstrap method {method.Name} failed: {PublicText.OfFailure(result, method.Command, method.Options)}";
         return DataDirectory.ReadMajorVersion(settings.DataDir, out string problem) is null
             ? $"bootstrap method {method.Name} did not create a data directory: {problem}"
@@ -215,6 +222,7 @@ public sealed partial class Bootstrap(PostgresSettings settings, InstanceControl
             await Users.CreateAsync(server, settings, cancellation);
             if (CopyWarning is not null)
             {
+                LastTransaction = await server.ScalarAsync("SELECT pg_catalog.pg_last_xact_replay_timestamp()::text", cancellation);
                 (await RestoreWarnings.ReadAsync(server, cancellation)).ForEach(CopyWarning);
                 await server.ScalarAsync(RestoreWarnings.DisableSubscriptions, cancellation);
             }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -21,11 +22,15 @@ public sealed record RecoveryPlan(RecoveryTarget Target, TimelineHistory History
     /// <summary>The backup must have ended before this time; null when only the target limits the choice.</summary>
     public DateTimeOffset? BackupBefore { get; init; }
 
+    /// <summary>The candidates in the cluster's repository, newest first. Empty if the user's command chooses the backup.</summary>
+    public ImmutableArray<StoredBackup> Backups { get; init; } = [];
+
     /// <summary>The arguments that tell the user's command which backup to restore.</summary>
     internal IEnumerable<string> Arguments
     {
         get
         {
+            if (Backups is [var chosen, ..]) return [$"--set={chosen.Label}"];
             RecoveryTarget? limit = BackupBefore is { } before && !(Target.Time <= before) ? RecoveryTarget.At(before) : null;
             return new[] { limit is not null && Target.Time is not null ? null : Target.Argument, limit?.Argument }.OfType<string>();
         }

@@ -6,6 +6,7 @@ using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Markers;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -16,6 +17,8 @@ public sealed partial class RestoredCopy
     internal const string Automatic = "postgresql.auto.conf", NoSpace = "the restore was stopped, because the disk was "
         + "about to fill up; free up space and run the restore again";
     private const string CurrentSegment = "SELECT pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn())";
+
+    private int? methodStatus;
 
     private string RequestsFile => Path.Combine(Place, "wal-requests");
 
@@ -33,12 +36,19 @@ public sealed partial class RestoredCopy
         while (true)
         {
             if (await RestoreBackupAsync(method, plan, tell, cancellation) is { } unfilled)
-                return rejected is { Why: var why } ? $"{why}. No earlier backup could be restored: {unfilled}" : unfilled;
+            {
+                if (plan.Backups.Length < 2 || !BackupRepository.IsDamage(methodStatus))
+                    return rejected is { Why: var why } ? $"{why}. No earlier backup could be restored: {unfilled}" : unfilled;
+                ImmutableArray<StoredBackup> rest = RecoveryPlanner.AfterDamage(plan.Backups);
+                tell($"The backup {plan.Backups[0].Label} is damaged. Trying the backup {rest[0].Label} ...");
+                plan = plan with { Backups = rest };
+                continue;
+            }
             if (WhyOtherVersion(DataDirectory.ReadMajorVersion(DataDir, out _)) is { } other) return other;
             (ControlData? backup, string? error) = await ReadAsync(cancellation);
             if (backup is null) return error;
             DateTimeOffset time = BackupTime();
-            if (rejected is { } last && time >= last.Time)
+            if (plan.Backups.IsEmpty && rejected is { } last && time >= last.Time)
                 return $"{last.Why}. bootstrap.{method.Name} restored no earlier backup: its command must choose the backup by --target-time";
             string? problem = $"the backup of {RecoveryTarget.At(time)} (timeline {backup.CheckpointTimeline}, checkpoint {backup.CheckpointLocation}) is not "
                 + $"in the history of timeline {plan.History.Timeline}";
@@ -49,10 +59,11 @@ public sealed partial class RestoredCopy
                 if (problem is null || plan.Target.Time is not null || plan.Target.IsPosition || plan.Target == RecoveryTarget.Latest || Note is not { } note
                     || !Check(note).ReachedEndOfArchive) return problem;
             }
+            if (plan.Backups.Length == 1) return problem;
             tell($"The backup of {RecoveryTarget.At(time)} cannot be recovered to {plan.Target} on timeline "
                 + $"{plan.History.Timeline}. Trying the backup before it ...");
             rejected = (problem, time);
-            plan = plan with { BackupBefore = time };
+            plan = plan with { BackupBefore = time, Backups = [.. plan.Backups.Skip(1)] };
         }
     }
 
@@ -62,6 +73,7 @@ public sealed partial class RestoredCopy
 
     private async Task<string?> RestoreBackupAsync(CustomBootstrap method, RecoveryPlan plan, Action<string> tell, CancellationToken cancellation)
     {
+        methodStatus = null;
         if (Remove() is { } left) return left;
         if (PartsOutside().FirstOrDefault(Path.Exists) is { } stranger) return $"{stranger} already exists and was not "
             + "created by patroni-raft; move it elsewhere";
@@ -162,6 +174,7 @@ public sealed partial class RestoredCopy
         ToolResult result = await run;
         cancellation.ThrowIfCancellationRequested();
         if (result.TimedOut) throw new IOException($"{result.Error}; check whether the repository responds");
+        if (!isFull) methodStatus = result.Exit?.Code;
         return isFull ? NoSpace : result.IsSuccess ? null : $"bootstrap.{method.Name} failed: {result.Describe()}";
     }
 

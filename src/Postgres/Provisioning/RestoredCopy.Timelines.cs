@@ -1,7 +1,10 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Provisioning;
@@ -32,6 +35,11 @@ public sealed partial class RestoredCopy
         DateTimeOffset EndOf(TimelineId left) => ends.TryGetValue(left, out DateTimeOffset end) ? end
             : File.GetLastWriteTimeUtc(FileOf(history.Ancestors.FirstOrDefault(next => next.Timeline > left)?.Timeline ?? timeline));
     }
+
+    /// <summary>The backups of a repository from which a plan can start with this server's version, newest first.</summary>
+    public ImmutableArray<StoredBackup> CandidatesIn(IEnumerable<StoredBackup> backups, RecoveryPlan plan, RecoveryRequest request) =>
+        RecoveryPlanner.Candidates(backups.Where(backup => WhyOtherVersion(backup.Major) is null),
+            HistoryMarks.PathOf(plan.History, (int)ParameterTranslation.SegmentBytesOf(inUse)), request);
 
     /// <summary>
     /// The timeline to follow. If the archive has a former primary's WAL beyond a later failover, that failover discarded WAL which may have been part of the

@@ -245,6 +245,8 @@ public sealed partial class RestoredCopy(PostgresSettings settings, string? scra
         foreach (string file in Directory.EnumerateFiles(DataDir).Where(IsOfNode)) File.Delete(file);
         foreach (string file in Directory.EnumerateFiles(inUse).Where(IsOfNode)) DurableFile.Copy(file, Path.Combine(DataDir, Path.GetFileName(file)));
         mark.Write(DataDir);
+        // A later rebuild must know whether a target time lies on the old or on the new timeline.
+        HistoryMarks.MarkAccepted(DataDir, DataDirectory.NewestWal(DataDir), DateTimeOffset.UtcNow);
         // Its timeline began while it archived nothing, and no later recovery finds its way without the history of its timeline.
         string waiting = Path.Combine(DataDir, "pg_wal", "archive_status"), archives = Path.Combine(inUse, "pg_wal", "archive_status");
         Directory.CreateDirectory(waiting);

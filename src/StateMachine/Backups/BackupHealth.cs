@@ -7,7 +7,7 @@ namespace Patroni.Raft.StateMachine.Backups;
 /// <summary>Judges the record of backups for <c>doctor</c>, <c>backup list</c>, the console and the metrics.</summary>
 public static class BackupHealth
 {
-    private const long DayMs = 86_400_000;
+    private const long DayMs = 86_400_000, LongestArchiveDelayMs = 60_000;
 
     /// <summary>The ages of the last backup and the last verified restore.</summary>
     public static string Summary(ClusterState state, long unixMs)
@@ -18,8 +18,62 @@ public static class BackupHealth
         return $"last backup: {Age(backups.LastBackup)}; last verified restore: {Age(backups.LastVerified)}";
     }
 
-    /// <summary>The current problems. Alerts select by code, so a code is never renamed.</summary>
-    public static IEnumerable<MemberProblem> Problems(ClusterState state, long unixMs)
+    /// <summary>The current problems, including those that the primary has found in the repository.</summary>
+    public static IEnumerable<MemberProblem> Problems(ClusterState state, long unixMs) =>
+    [
+        .. OfRecord(state, unixMs),
+        .. Reported(state).Where(static problem => problem.Code is ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum),
+    ];
+
+    /// <summary>The problems that follow from the Raft log alone.</summary>
+    public static IEnumerable<MemberProblem> OfRecord(ClusterState state, long unixMs) =>
+        Stopped(state) is { } stopped ? [stopped] : OfRuns(state, unixMs);
+
+    /// <summary>Whether <c>backup list</c> shows the problem with this code.</summary>
+    public static bool IsBackupCode(string code) =>
+        code.StartsWith("backup.", StringComparison.Ordinal) || code.StartsWith("verify.", StringComparison.Ordinal);
+
+    /// <summary>The problem of a cluster whose backups have ended without the operator's confirmation, or null.</summary>
+    public static MemberProblem? Stopped(ClusterState state)
+    {
+        if (state.Settings.Backup.IsOn || state.IsStandbyCluster) return null;
+        foreach (ConfigVersion version in Enumerable.Reverse(state.ConfigVersions ?? []))
+        {
+            // This runs in every turn of the primary, and most clusters have no such version.
+            if (!version.Json.Contains("\"backup\"", StringComparison.Ordinal)) continue;
+            BackupSettings former = BackupSettings.Read((SettingJson.ParseObject(version.Json, []) ?? SettingMap.Empty).Section("backup"));
+            if (former.IsDisabled) return null;
+            if (!former.IsOn) continue;
+            return new(ProblemCodes.BackupStopped, "a change of the configuration has turned backups off"
+                + (former.Repository is null ? "" : ", and WAL no longer reaches the repository")
+                + $"; to undo that, run 'patroni-raft edit-config --revert {version.Version}'; "
+                + "to confirm it, run 'patroni-raft edit-config --set backup.disabled=true'");
+        }
+        return null;
+    }
+
+    /// <summary>What an operator who has just changed the configuration must know about backups.</summary>
+    public static IEnumerable<string> Notices(ClusterState state)
+    {
+        if (Stopped(state) is { } stopped) yield return stopped.Message;
+        if (state.Settings.Backup.Repository is not null
+            && state.Settings.Postgresql.Parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command))
+        {
+            yield return "archive_command has no effect while backup.repository is set. To free space in the repository, "
+                + "run 'patroni-raft backup expire --keep 1'. To free space in pg_wal, run 'patroni-raft archive --discard'";
+        }
+    }
+
+    /// <summary>The problem of a primary whose oldest unarchived WAL file has this age, or null.</summary>
+    public static MemberProblem? Delay(long ageMs) => ageMs <= LongestArchiveDelayMs ? null
+        : new(ProblemCodes.ArchiveDelayed, $"WAL has been waiting for the archive for more than {LongestArchiveDelayMs / 1000} s, "
+            + "and would be lost with all nodes; make archiving faster, for example with pgBackRest's archive-async and process-max");
+
+    /// <summary>The problems that the primary has reported about itself.</summary>
+    internal static IEnumerable<MemberProblem> Reported(ClusterState state) =>
+        state.Leader is { } leader ? state.Members.GetValueOrDefault(leader)?.Report.Problems.Items ?? [] : [];
+
+    private static IEnumerable<MemberProblem> OfRuns(ClusterState state, long unixMs)
     {
         if (state is not { Backups: { } backups, IsStandbyCluster: false }) yield break;
         BackupSettings settings = state.Settings.Backup;
@@ -27,16 +81,16 @@ public static class BackupHealth
         const string Follow = "the primary takes a full backup, which 'patroni-raft backup list' shows";
         // An audit is a single Raft log entry, so it has the index of the gap that it found.
         string gap = results.FirstOrDefault(run => run.Id == backups.FullDueIndex)?.Detail ?? "the archive has a gap, or the newest backup did not restore";
-        if (backups.FullDue == BackupCause.Gap) yield return new("backup.gap", $"{gap}; {Follow}");
-        else if (backups.FullDue is { } cause) yield return new("backup.missing", $"there is no backup since the {NameText.Words(cause)}; {Follow}");
+        if (backups.FullDue == BackupCause.Gap) yield return new(ProblemCodes.BackupGap, $"{gap}; {Follow}");
+        else if (backups.FullDue is { } cause) yield return new(ProblemCodes.BackupMissing, $"there is no backup since the {NameText.Words(cause)}; {Follow}");
         else if (IsOverdue(backups.LastBackup, 8 * DayMs, settings.Schedule, settings.FullSchedule))
-            yield return new("backup.overdue", "a backup is overdue; run 'patroni-raft backup now', and check backup.schedule");
+            yield return new(ProblemCodes.BackupOverdue, "a backup is overdue; run 'patroni-raft backup now', and check backup.schedule");
         if (results.LastOrDefault(static run => run.IsBackup) is { Status: not BackupStatus.Succeeded } backup)
-            yield return new("backup.failed", $"the {backup.Describe()}; remove the cause, and run 'patroni-raft backup now'");
+            yield return new(ProblemCodes.BackupFailed, $"the {backup.Describe()}; remove the cause, and run 'patroni-raft backup now'");
         if (results.LastOrDefault(static run => run.Kind == BackupKind.Verify) is { Status: not BackupStatus.Succeeded } verification)
-            yield return new("verify.failed", $"the {verification.Describe()}; when the cause is removed, run 'patroni-raft backup verify'");
+            yield return new(ProblemCodes.VerifyFailed, $"the {verification.Describe()}; when the cause is removed, run 'patroni-raft backup verify'");
         else if (IsOverdue(backups.LastVerified, 32 * DayMs, settings.VerifySchedule))
-            yield return new("verify.overdue", "a verification is overdue; run 'patroni-raft backup verify', and check backup.verify_schedule");
+            yield return new(ProblemCodes.VerifyOverdue, "a verification is overdue; run 'patroni-raft backup verify', and check backup.verify_schedule");
 
         // A run may take until the scheduled time after its own.
         bool IsOverdue(BackupRun? last, long unscheduledMs, params string?[] schedules)

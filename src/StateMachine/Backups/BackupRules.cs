@@ -76,7 +76,12 @@ public static class BackupRules
         areExtra.Reverse().Index().Aggregate(retention, static (kept, backup) => backup.Item && backup.Index < kept ? kept + 1 : kept);
 
     /// <summary>Whether a replica that starts from the newest backup can reach the primary.</summary>
-    public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false };
+    public static bool CanCloneFromBackup(ClusterState state) => state is { Backups.FullDue: null, IsStandbyCluster: false }
+        && BackupHealth.Reported(state).All(static problem => problem.Code != ProblemCodes.BackupSecondWriter);
+
+    /// <summary>Whether an archive or restore command transfers no file.</summary>
+    public static bool IsPlaceholder(string? command) =>
+        command?.Trim() is null or "" or "(disabled)" or ":" or "true" or "/bin/true" or "/usr/bin/true";
 
     /// <summary>Whether a run must wait, because the WAL that it will replay includes a former primary's unarchived WAL.</summary>
     public static bool AwaitsFormerWal(ClusterState state, BackupRun run) => !run.IsBackup && ArchiveState.Of(state) is { } archive

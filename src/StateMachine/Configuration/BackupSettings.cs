@@ -11,7 +11,16 @@ public readonly partial record struct BackupSettings(string? Repository, string?
     /// <summary>pgBackRest's limit for the number of full backups.</summary>
     public const int LargestRetention = 9_999_999;
 
+    /// <summary>The feature level from which <c>retention_days</c>, <c>disabled</c> and options for single commands exist.</summary>
+    public const int RecoveryWindowLevel = 9;
+
     private const SettingPlaces Dynamic = SettingPlaces.Dynamic;
+
+    /// <summary>The number of days that the recovery window covers at least, or null.</summary>
+    public long? RetentionDays { get; init; }
+
+    /// <summary>Whether the operator has confirmed that the cluster takes no backups.</summary>
+    public bool IsDisabled { get; init; }
 
     /// <summary>Whether the cluster takes backups.</summary>
     public bool IsOn => (Repository ?? Command) is not null;
@@ -21,6 +30,9 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         Text("repository", "The pgBackRest repository. Set by patroni-raft backup setup."),
         Text("command", "Command that takes a backup on the primary, instead of repository."),
         Ranged("retention", SettingType.Integer, "Number of full backups that the repository keeps.", 1, LargestRetention, "2", Dynamic),
+        Ranged("retention_days", SettingType.Integer, "The repository also keeps all backups that a recovery to this many days ago needs.",
+            1, LargestRetention, "", Dynamic),
+        Of("disabled", SettingType.Boolean, "Confirms that backups were turned off on purpose, which ends the problem backup.stopped.", "false", places: Dynamic),
         Text("schedule", "When to take a differential backup."),
         Text("full_schedule", "When to take a full backup."),
         Text("verify_schedule", "When to verify the newest backup by restoring it."),
@@ -41,10 +53,14 @@ public readonly partial record struct BackupSettings(string? Repository, string?
     {
         string? Value(string key) => SettingReader.Text(section[key])?.Trim() is { Length: > 0 } text ? text : null;
         return new(Value("repository"), Value("command"), SettingReader.Integer(section["retention"]) ?? 2, Value("schedule"), Value("full_schedule"),
-            Value("verify_schedule"), Value("verify_command"), Value("verify_directory"), SettingReader.Milliseconds(section["stall_timeout"]));
+            Value("verify_schedule"), Value("verify_command"), Value("verify_directory"), SettingReader.Milliseconds(section["stall_timeout"]))
+        {
+            RetentionDays = SettingReader.Integer(section["retention_days"]),
+            IsDisabled = SettingReader.Boolean(section["disabled"]) == true,
+        };
     }
 
-    internal static void Check(SettingMap section, ICollection<ConfigurationProblem> problems)
+    internal static void Check(SettingMap section, ICollection<ConfigurationProblem> problems, int featureLevel)
     {
         void Refuse(string key, string why) =>
             problems.Add(new("backup." + key, why, ConfigurationProblemKind.OutOfRange, section[key]?.Line ?? 0, section[key]?.Source));
@@ -52,6 +68,18 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         BackupSettings read = Read(section);
         if (read is { Repository: not null, Command: not null }) Refuse("command", "cannot be combined with backup.repository; remove one of them");
         if (read.Command is not null && section["retention"] is SettingScalar) Refuse("retention", "has no effect with backup.command; remove it");
+        foreach (SettingEntry entry in section.Entries.Where(static entry => entry.Key is "retention_days" or "disabled"))
+        {
+            // Earlier versions refuse the key, and every member must come to the same result.
+            if (featureLevel < RecoveryWindowLevel)
+            {
+                problems.Add(new("backup." + entry.Key, $"needs feature level {RecoveryWindowLevel}: upgrade all members first",
+                    ConfigurationProblemKind.UnknownKey, 0, null));
+            }
+        }
+        if (read is { Command: not null, RetentionDays: not null }) Refuse("retention_days", "has no effect with backup.command; remove it");
+        if (read is { IsOn: true, IsDisabled: true })
+            Refuse("disabled", "cannot be combined with backup.repository or backup.command; to turn backups off, set backup={disabled: true}");
         if (read.VerifyDirectory is [not '/', ..]) Refuse("verify_directory", "must be an absolute path");
         foreach ((string key, string? schedule) in
             new[] { ("schedule", read.Schedule), ("full_schedule", read.FullSchedule), ("verify_schedule", read.VerifySchedule) })

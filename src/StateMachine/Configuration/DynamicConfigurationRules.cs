@@ -25,7 +25,7 @@ public static partial class DynamicConfigurationRules
                 problems.Add(new(entry.Key, $"needs feature level {level}: upgrade all members first", ConfigurationProblemKind.UnknownKey, 0, null));
         }
         if (featureLevel >= FeatureLevels.StandbyClusterLevel) CheckStandbyCluster(document.Section("standby_cluster"), problems);
-        if (featureLevel >= FeatureLevels.BackupsLevel) BackupSettings.Check(document.Section("backup"), problems);
+        if (featureLevel >= FeatureLevels.BackupsLevel) BackupSettings.Check(document.Section("backup"), problems, featureLevel);
     }
 
     private static int LevelOf(string key) => key switch

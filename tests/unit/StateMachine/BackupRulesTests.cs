@@ -38,6 +38,28 @@ public sealed class BackupRulesTests
     }
 
     [Fact]
+    public void Backups_that_end_are_a_problem_until_the_operator_confirms_that()
+    {
+        cluster.Accept(new PatchConfig("""{"backup": null}""", 0));
+        cluster.Accept(new PatchConfig("""{"ttl": 40}""", 0));
+        Assert.Equal("backup.stopped", Problems);
+
+        cluster.Accept(new PatchConfig("""{"backup": {"disabled": true}}""", 0));
+        Assert.Equal("", Problems);
+        cluster.Accept(new PatchConfig("""{"backup": null}""", 0));
+        Assert.Equal("", Problems);
+    }
+
+    [Theory]
+    [InlineData("""{"backup": {"disabled": true}}""")]
+    [InlineData("""{"backup": {"retention_days": 7}}""")]
+    public void New_keys_are_refused_as_long_as_an_older_version_refuses_them(string json)
+    {
+        Assert.NotEmpty(DynamicConfiguration.Validate(json, FeatureLevels.BackupsLevel));
+        Assert.Empty(DynamicConfiguration.Validate(json));
+    }
+
+    [Fact]
     public void A_failed_backup_is_repeated_with_growing_delays()
     {
         foreach (int seconds in new[] { 10, 40, 160, 640, 2560, 3600, 3600 })

@@ -92,8 +92,10 @@ function showNotices({ cluster, explain }) {
     (cluster.raft?.warnings ?? []).concat(explain.problem ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
     explain.sites && el(explain.sites.every(one => one.survives) ? 'ul.notice' : 'ul.notice.warn', { 'data-key': 'sites' },
       explain.sites.map(one => el('li', null, `${one.message[0].toUpperCase()}${one.message.slice(1)}.`))),
-    backups?.enabled && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },
-      [backups.summary, ...backups.problems.map(one => one.message), ...backups.runs.filter(one => !one.ended_unix_ms).map(one => one.message)]
+    (backups?.enabled || !!backups?.problems.length) && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },
+      [backups.summary, ...(backups.repository?.window ?? []).map(one =>
+        `recovery window: ${new Date(one.start_unix_ms).toLocaleString()} to ${new Date(one.end_unix_ms).toLocaleString()}`),
+      ...backups.problems.map(one => one.message), ...backups.runs.filter(one => !one.ended_unix_ms).map(one => one.message)]
         .map(text => el('li', null, text[0].toUpperCase() + text.slice(1)))),
     explain.site_return && el('p.notice', { 'data-key': 'site-return' }, `${explain.site_return}.`),
     operation && el('p.notice', { 'data-key': 'operation' }, `Operation ${operation.id} (${operation.kind}) is in the step ${operation.step}`

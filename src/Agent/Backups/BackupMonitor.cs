@@ -1,0 +1,106 @@
+using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
+using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Postgres;
+using Patroni.Raft.Postgres.Archiving;
+using Patroni.Raft.Postgres.Backups;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.State;
+
+namespace Patroni.Raft.Agent.Backups;
+
+/// <summary>What the primary has found in the repository.</summary>
+/// <param name="Repository">The value of <c>backup.repository</c>.</param>
+/// <param name="ReadAt">When the reading began.</param>
+/// <param name="Survey">The contents.</param>
+/// <param name="Window">The recovery window; null until the WAL from before the newest backup has been listed.</param>
+/// <param name="Problems">The problems.</param>
+public sealed record RepositoryStatus(string Repository, DateTimeOffset ReadAt, RepositorySurvey Survey,
+    IReadOnlyList<RecoveryInterval>? Window, IReadOnlyList<MemberProblem> Problems);
+
+/// <summary>Observes the repository and the archiver for the primary's report, <c>backup list</c> and the metrics.</summary>
+public sealed class BackupMonitor(
+    ConfigurationStore configuration, ReplicatedCluster cluster, RepositoryManager repositories, BackgroundJobs jobs)
+{
+    /// <summary>The next step for a repository to which two clusters have written.</summary>
+    internal const string LeaveRepository =
+        "move this cluster to a new path with 'patroni-raft backup setup --repo LOCATION', and keep the old path while you need its backups";
+
+    private const long ArchiverPauseMs = 5_000;
+
+    // A long backlog is a large directory, so the HA loop does not list it.
+    private readonly BackgroundJob<DateTime?> oldestWaiting = jobs.Create<DateTime?>("the check of the unarchived WAL");
+    private readonly Lock publishing = new();
+    private volatile RepositoryStatus? status;
+    private long started, published;
+
+    /// <summary>The last reading of the cluster's repository. Null on other members than the primary.</summary>
+    public RepositoryStatus? Status =>
+        status is { } last && IsLeader && last.Repository == State.Settings.Backup.Repository ? last : null;
+
+    /// <summary>How long the oldest complete WAL file of the primary has been waiting for the archiver.</summary>
+    public long WaitingMs =>
+        oldestWaiting.Last?.Value is { } since ? Math.Max(0, (long)(DateTime.UtcNow - since).TotalMilliseconds - (oldestWaiting.AgeMs ?? 0)) : 0;
+
+    private ClusterState State => cluster.Current.State;
+
+    private bool IsLeader => State is { IsStandbyCluster: false } state && state.Leader == configuration.Current.Name;
+
+    /// <summary>Adds the primary's backup problems to a member's report. Called in every turn, and never waits.</summary>
+    internal MemberReport AddProblems(MemberReport report, CancellationToken cancellation)
+    {
+        if (!IsLeader)
+        {
+            if (oldestWaiting.Last is not null) oldestWaiting.Reset();
+            return report;
+        }
+        oldestWaiting.Start(ArchiverPauseMs,
+            _ => Task.FromResult(new ArchiveStatus(configuration.Current.Postgresql!.DataDirectory).WaitingSince()), cancellation);
+        bool archivingFails = report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.Archiving);
+        // The primary is already taking a missing backup. A failure of that backup is a problem of its own.
+        IEnumerable<MemberProblem> recorded = BackupHealth.OfRecord(State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+            .Where(static problem => problem.Code != ProblemCodes.BackupMissing);
+        return report with
+        {
+            Problems = ProblemList.Of(
+                [.. report.Problems.Items, archivingFails ? null : BackupHealth.Delay(WaitingMs), .. Status?.Problems ?? [], .. recorded]),
+        };
+    }
+
+    /// <summary>Reads the repository on the primary, and updates <see cref="Status"/>.</summary>
+    /// <exception cref="IOException">The repository cannot be read.</exception>
+    internal async Task<RepositorySurvey> SurveyAsync(PgBackRest tool, bool readsAllWal, CancellationToken cancellation)
+    {
+        (PostgresSettings settings, long number, DateTimeOffset now) =
+            (repositories.Settings with { Repository = tool.Repository }, Interlocked.Increment(ref started), DateTimeOffset.UtcNow);
+        RepositorySurvey survey = await RepositorySurvey.TakeAsync(settings, tool, readsAllWal, cancellation);
+        List<MemberProblem> problems = [];
+        if (survey.DescribeRival(tool.Repository) is { } rival)
+            problems.Add(new(ProblemCodes.BackupSecondWriter, $"{rival}, so no backup expires, and a rebuild needs --timeline; {LeaveRepository}"));
+        if (survey.Own is [{ HasPageErrors: true } damaged, ..])
+            problems.Add(ChecksumProblem(survey, damaged, await DamagedRelations.DescribeAsync(settings, damaged.Label, cancellation)));
+        lock (publishing)
+        {
+            IReadOnlyList<RecoveryInterval>? window = survey.Archive is not { } archive ? []
+                : readsAllWal ? RecoveryPlanner.Window(survey.Contents.Backups, archive, survey.Path)
+                : Extend(Status, survey, archive);
+            // A later reading that lacks the older WAL must not keep the window unknown.
+            if (number > published || (readsAllWal && status?.Window is null))
+                (published, status) = (number, new(tool.Repository.Name, now, survey, window, problems));
+        }
+        return survey;
+    }
+
+    /// <summary>The window after a reading from the newest backup on. Only its end can have changed, unless the backups have.</summary>
+    private static RecoveryInterval[]? Extend(RepositoryStatus? known, RepositorySurvey survey, ArchiveInventory archive) =>
+        known is { Window: [.., var last] window }
+        && known.Survey.Own.Select(static backup => backup.Label).SequenceEqual(survey.Own.Select(static backup => backup.Label))
+        && RecoveryPlanner.Window(survey.Own.Take(1), archive, survey.Path) is [var newest]
+            ? [.. window.SkipLast(1), last with { End = newest.End }]
+            : null;
+
+    private static MemberProblem ChecksumProblem(RepositorySurvey survey, StoredBackup damaged, string relations) =>
+        new(ProblemCodes.BackupChecksum, $"the backup {damaged.Label} found invalid page checksums on {damaged.Member ?? "the primary"} in {relations}; "
+            + (RetentionRules.LastClean(survey.Contents.Backups) is { } clean ? $"the last clean backup {clean.Label} does not expire; " : "")
+            + "switch over to an intact replica or repair the data, and run 'patroni-raft backup now --full'");
+}

@@ -1,0 +1,60 @@
+using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Output;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Cli.Backups;
+
+/// <summary><c>backup list</c>.</summary>
+internal static class BackupListing
+{
+    private static readonly TimeSpan RefreshLimit = TimeSpan.FromSeconds(15);
+
+    public static async Task PrintAsync(ClusterClient cluster, bool asJson, Terminal terminal, CancellationToken cancellation)
+    {
+        var client = new BackupClient(cluster.Api);
+        BackupsResponse backups = await client.ListAsync(cancellation);
+        string? unread = null;
+        // Only the primary reads the repository. If it cannot do so now, it still has its last reading.
+        if (backups.Enabled && (await cluster.ConfigAsync(cancellation)).Find("backup.repository") is not null
+            && (await cluster.ReadAsync(cancellation)).Leader is { } leader && ClusterView.Api(leader) is { } primary)
+        {
+            unread = (await client.StepAsync(primary, new("list"), RefreshLimit, cancellation)).Problem;
+            backups = await cluster.Api.TryReadAsync<BackupsResponse>(primary, "/backups", cancellation) ?? backups;
+        }
+        if (asJson)
+        {
+            terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(backups)));
+            return;
+        }
+        foreach (BackupInfo run in backups.Runs) terminal.Output.WriteLine($"{TimeText.Utc(run.StartedUnixMs)}  {run.Cause,-9} {run.Message}");
+        if (backups.Repository is { } repository) Print(repository, terminal.Output);
+        terminal.Output.WriteLine($"{char.ToUpperInvariant(backups.Summary[0])}{backups.Summary[1..]}.");
+        if (backups.Enabled) terminal.Output.WriteLine($"Next backup: {Next(backups.NextBackupUnixMs)}; next verification: {Next(backups.NextVerificationUnixMs)}.");
+        if (unread is not null) terminal.Error.WriteLine($"Warning: The repository was not read again: {unread.TrimEnd('.')}.");
+        foreach (BackupProblem problem in backups.Problems) terminal.Error.WriteLine($"Warning: {problem.Message} [{problem.Code}]");
+    }
+
+    private static void Print(RepositoryInfo repository, TextWriter output)
+    {
+        output.WriteLine($"Stored backups, as of {TimeText.Utc(repository.ReadUnixMs)}:");
+        foreach (StoredBackupInfo backup in repository.Backups)
+        {
+            output.WriteLine($"  {backup.Label,-33}  {backup.Kind}  {TimeText.Utc(backup.EndedUnixMs)}  timeline {backup.Timeline}  "
+                + $"data {SlotTable.Size(backup.Bytes)}, stored {SlotTable.Size(backup.StoredBytes)}"
+                + (backup.IsCurrent ? "" : ", does not lead to the current timeline")
+                + (backup.HasPageErrors ? ", invalid page checksums" : ""));
+        }
+        output.WriteLine("Recovery window: " + repository.Window switch
+        {
+            null => "not known yet.",
+            [] => "empty.",
+            var window => string.Join(", and ", window.Select(static period =>
+                $"{TimeText.Utc(period.StartUnixMs)} to {TimeText.Utc(period.EndUnixMs)}")) + ".",
+        });
+    }
+
+    private static string Next(long? unixMs) =>
+        unixMs is not { } time ? "not scheduled" : time <= DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() ? "due" : TimeText.Utc(time);
+}

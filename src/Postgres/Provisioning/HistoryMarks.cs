@@ -1,0 +1,78 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.Postgres.Provisioning;
+
+/// <summary>
+/// Records restores and rebuilds in the reason field of a timeline history file, which PostgreSQL ignores. The file
+/// reaches every replica and the archive, and later timelines inherit its lines. The texts are a stored format.
+/// </summary>
+public static partial class HistoryMarks
+{
+    // PostgreSQL reads at most 1023 characters of a line.
+    private const int MostEnds = 16;
+    private const string TimeFormat = "yyyy-MM-dd HH:mm:ss.fff 'UTC'";
+
+    /// <summary>Reads the history of a timeline from a data directory. Null if the file is missing or damaged.</summary>
+    public static TimelineHistory? ReadLocal(string dataDir, TimelineId timeline) =>
+        (timeline.Value == 1 ? "" : DurableFile.ReadOrNull(FileOf(dataDir, timeline))) is { } text
+            ? TimelineHistory.Parse(timeline, text)
+            : null;
+
+    /// <summary>Interprets the reasons of a history.</summary>
+    public static RecoveryPath PathOf(TimelineHistory history, int segmentBytes) => new(history.Timeline,
+    [
+        .. history.Ancestors.Select((left, index) =>
+            BranchOf(left, history.Ancestors.ElementAtOrDefault(index + 1)?.Timeline ?? history.Timeline, segmentBytes)),
+    ]);
+
+    /// <summary>Marks the timeline of a stopped server as a rebuild from an archive.</summary>
+    public static void MarkRebuild(string dataDir, TimelineId timeline, ArchiveInventory archive, DateTimeOffset now) =>
+        ChangeReason(dataDir, timeline, _ => $"rebuilt at {Format(now)} from an archive that ended with "
+            + string.Join(' ', archive.Ends.TakeLast(MostEnds).Select(end => end.Name(archive.SegmentBytes))));
+
+    /// <summary>
+    /// Records when a restored copy replaced the cluster's data. A repeated call replaces the time. The planner can do
+    /// without this mark, so a missing file does not stop the exchange of the data.
+    /// </summary>
+    internal static void MarkAccepted(string dataDir, TimelineId timeline, DateTimeOffset now)
+    {
+        if (ReadLocal(dataDir, timeline) is not { Ancestors.IsEmpty: false }) return;
+        ChangeReason(dataDir, timeline, reason => $"{reason.Split("; accepted at ")[0]}; accepted at {Format(now)}");
+    }
+
+    private static TimelineBranch BranchOf(TimelineSwitch left, TimelineId child, int segmentBytes)
+    {
+        Match mark = Mark().Match(left.Reason);
+        CaptureCollection ends = mark.Groups["end"].Captures;
+        BranchKind kind = ends.Count > 0 ? BranchKind.Rebuild
+            : left.Reason == RecoveryPlan.PromotionReason ? BranchKind.Promotion
+            : BranchKind.Restore;
+        return new(new(left.Timeline, left.SwitchPoint), child, kind)
+        {
+            Began = DateTimeOffset.TryParseExact(mark.Groups["time"].Value, TimeFormat, CultureInfo.InvariantCulture,
+                DateTimeStyles.AssumeUniversal, out DateTimeOffset time) ? time : null,
+            ArchiveEnds = new(ends.Select(end => SegmentRange.Parse(end.Value, segmentBytes)!)),
+        };
+    }
+
+    private static void ChangeReason(string dataDir, TimelineId timeline, Func<string, string> change)
+    {
+        string file = FileOf(dataDir, timeline), text = File.ReadAllText(file).TrimEnd();
+        if (TimelineHistory.Parse(timeline, text) is not { Ancestors: [.., var last] })
+            throw new IOException($"{file} is damaged; run the restore again");
+        DurableFile.Write(file, $"{text[..^last.Reason.Length].TrimEnd()}\t{change(last.Reason)}\n", DataFileMode.Of(dataDir));
+    }
+
+    private static string FileOf(string dataDir, TimelineId timeline) =>
+        Path.Combine(dataDir, "pg_wal", TimelineHistory.FileName(timeline));
+
+    private static string Format(DateTimeOffset time) => time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
+
+    [GeneratedRegex("(?:^rebuilt|; accepted) at (?<time>[-0-9 :.]+ UTC)(?: from an archive that ended with(?: (?<end>[0-9A-F]{24}))+)?$")]
+    private static partial Regex Mark();
+}

@@ -1,0 +1,31 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Backups;
+
+/// <summary>The contents of one WAL archive.</summary>
+/// <param name="Id">The <see cref="StoredArchive.Id"/>.</param>
+/// <param name="SegmentBytes">The size of a WAL segment.</param>
+/// <param name="Segments">The WAL segments, without the history files.</param>
+/// <param name="Paths">The contents of the readable history files.</param>
+/// <param name="ArchivedAt">The modification times of the history files, and of the last segment of each range.</param>
+public sealed record ArchiveInventory(string Id, int SegmentBytes, WalSet Segments,
+    ImmutableDictionary<TimelineId, RecoveryPath> Paths, ImmutableDictionary<SegmentRange, DateTimeOffset> ArchivedAt)
+{
+    /// <summary>The segments and the history files.</summary>
+    public WalSet Files => Segments + new WalSet(ArchivedAt.Keys);
+
+    /// <summary>The last segment of each timeline, oldest timeline first.</summary>
+    public IEnumerable<SegmentRange> Ends => Segments.Ranges.GroupBy(static range => range.Timeline)
+        .Select(static ranges => SegmentRange.Of(ranges.Key, ranges.Last().End - 1));
+
+    /// <summary>The path to a timeline. Without a history file, the path has no ancestors.</summary>
+    public RecoveryPath PathTo(TimelineId timeline) => Paths.GetValueOrDefault(timeline) ?? new(timeline, []);
+
+    /// <summary>When a file was archived, if that is known. Copying a repository can change this time.</summary>
+    public DateTimeOffset? TimeOf(SegmentRange file) => ArchivedAt.TryGetValue(file, out DateTimeOffset time) ? time : null;
+
+    /// <summary>The name of a segment with its time, for messages.</summary>
+    public string Describe(SegmentRange segment) =>
+        segment.Name(SegmentBytes) + (TimeOf(segment) is { } time ? $", archived at {TimeText.Utc(time)}" : "");
+}

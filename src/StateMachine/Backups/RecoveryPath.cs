@@ -1,0 +1,56 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Backups;
+
+/// <summary>How a timeline began.</summary>
+public enum BranchKind
+{
+    /// <summary>A failover or a switchover.</summary>
+    Promotion,
+    /// <summary>A point-in-time recovery.</summary>
+    Restore,
+    /// <summary>A new cluster was built from the repository. The original cluster may have continued.</summary>
+    Rebuild,
+}
+
+/// <summary>The beginning of a timeline, as its history file records it.</summary>
+/// <param name="Fork">The parent timeline, and the position at which it was left.</param>
+/// <param name="Child">The new timeline.</param>
+/// <param name="Kind">The cause.</param>
+public sealed record TimelineBranch(TimelineFork Fork, TimelineId Child, BranchKind Kind)
+{
+    /// <summary>When the new timeline came into use, if the history file records the time.</summary>
+    public DateTimeOffset? Began { get; init; }
+
+    /// <summary>For a rebuild: the last segments of the newest timelines that the archive had at that time.</summary>
+    public WalSet ArchiveEnds { get; init; }
+
+    /// <summary>Whether the archive had this segment before the rebuild, so that the operator chose to leave it out.</summary>
+    public bool HasSeen(SegmentRange segment) => ArchiveEnds.Ranges is [var oldest, ..]
+        && (segment.Timeline < oldest.Timeline
+            || ArchiveEnds.Ranges.Any(end => end.Timeline == segment.Timeline && segment.End <= end.End));
+}
+
+/// <summary>The timelines that a recovery follows.</summary>
+/// <param name="Timeline">The last timeline.</param>
+/// <param name="Branches">The branches that lead there, oldest first.</param>
+public sealed record RecoveryPath(TimelineId Timeline, ImmutableArray<TimelineBranch> Branches)
+{
+    /// <summary>The ancestors with their switch points.</summary>
+    public IEnumerable<TimelineFork> Forks => Branches.Select(static branch => branch.Fork);
+
+    /// <summary>Whether a timeline is the last timeline or one of its ancestors.</summary>
+    public bool Has(TimelineId timeline) => timeline == Timeline || Forks.Any(fork => fork.Timeline == timeline);
+
+    /// <summary>
+    /// Whether a backup becomes consistent on this path. A restore can leave a timeline at a position before the
+    /// beginning of that timeline, so every later switch point is a limit.
+    /// </summary>
+    public bool CanStartFrom(StoredBackup backup) => Has(backup.First.Timeline)
+        && Forks.All(fork => fork.Timeline < backup.First.Timeline || backup.End <= fork.SwitchLsn);
+
+    /// <summary>The segments that a recovery reads from a first segment on. The last range has no end.</summary>
+    public WalSet Needed(long first, int segmentBytes) => BackupRules.NeededWal(first, Forks, Timeline, segmentBytes);
+}

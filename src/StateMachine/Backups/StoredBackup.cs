@@ -1,0 +1,52 @@
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Backups;
+
+/// <summary>A backup in the repository.</summary>
+/// <param name="Label">pgBackRest's name for it.</param>
+/// <param name="SystemIdentifier">The database system.</param>
+/// <param name="Major">The PostgreSQL version.</param>
+/// <param name="ArchiveId">The directory of its WAL.</param>
+/// <param name="FirstSegment">The first WAL file that it needs.</param>
+/// <param name="Ended">The end, in whole seconds.</param>
+/// <param name="Bytes">The size of the databases.</param>
+/// <param name="HasPageErrors">Whether pgBackRest found invalid page checksums.</param>
+/// <param name="SegmentBytes">The size of a WAL segment.</param>
+/// <param name="Configuration">The dynamic configuration at that time, if an agent took the backup.</param>
+public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Major, string ArchiveId, string FirstSegment,
+    DateTimeOffset Ended, long Bytes, bool HasPageErrors, int SegmentBytes, string? Configuration)
+{
+    /// <summary>The position at which the backup is consistent.</summary>
+    public Lsn End { get; init; }
+
+    /// <summary>The size of its own files in the repository, without the manifest.</summary>
+    public long StoredBytes { get; init; }
+
+    /// <summary>The earlier backups that hold some of its files.</summary>
+    public IReadOnlyList<string> References { get; init; } = [];
+
+    /// <summary>Whether it is a full backup.</summary>
+    public bool IsFull { get; init; }
+
+    /// <summary>Whether an incident caused it, instead of a schedule or an operator.</summary>
+    public bool IsExtra { get; init; }
+
+    /// <summary>The member that took the backup, if the backup records it.</summary>
+    public string? Member { get; init; }
+
+    /// <summary>The files with invalid page checksums. Known only if this backup was asked for by its label.</summary>
+    public IReadOnlyList<string> DamagedFiles { get; init; } = [];
+
+    /// <summary>The first WAL file that it needs.</summary>
+    public SegmentRange First => SegmentRange.Parse(FirstSegment, SegmentBytes) ?? SegmentRange.Of(default, 0);
+
+    /// <summary>The earliest recovery target. <see cref="Ended"/> is rounded down.</summary>
+    public DateTimeOffset EarliestTarget => Ended.AddSeconds(1);
+}
+
+/// <summary>The WAL archive of one database system. A major upgrade and its rollback each begin a new archive.</summary>
+/// <param name="Id">The name of its directory.</param>
+/// <param name="SystemIdentifier">The database system.</param>
+/// <param name="Major">The PostgreSQL version.</param>
+/// <param name="LastSegment">The newest WAL file, or null.</param>
+public sealed record StoredArchive(string Id, ulong SystemIdentifier, int Major, string? LastSegment);

@@ -1,0 +1,198 @@
+using System.Collections.Immutable;
+using Patroni.Raft.Postgres.Provisioning;
+using Patroni.Raft.Postgres.Status;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Configuration;
+using Patroni.Raft.StateMachine.Values;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.StateMachine;
+
+/// <summary>Plans, rivals, windows and retention. Times are minutes after midnight, and a position names its segment.</summary>
+public sealed class RecoveryPlannerTests
+{
+    private const int SegmentBytes = 1 << 24;
+    private const string Failover = "no recovery target specified";
+    private static readonly DateTimeOffset Midnight = new(2027, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    private readonly List<StoredBackup> backups = [];
+    private readonly List<StoredArchive> archives = [new("15-1", 1, 15, null)];
+    private readonly Dictionary<uint, string> histories = new() { [1] = "" };
+    private ArchiveInventory archive = new("15-1", SegmentBytes, default,
+        ImmutableDictionary<TimelineId, RecoveryPath>.Empty, ImmutableDictionary<SegmentRange, DateTimeOffset>.Empty);
+
+    public RecoveryPlannerTests()
+    {
+        Backup("F1", timeline: 1, segment: 2, minute: 1);
+        Wal(timeline: 1, first: 2, last: 9, minute: 10);
+    }
+
+    [Fact]
+    public void A_rebuild_after_a_disaster_has_no_rival_even_if_it_left_WAL_out()
+    {
+        Branch(2, parent: 1, segment: 5, minute: 20, Rebuilt(20));
+        Wal(2, 5, 7, 30);
+        Branch(3, parent: 2, segment: 7, minute: 31, Failover);
+        Wal(3, 7, 8, 40);
+
+        Assert.Equal("F1 on 3", Plan());
+        Assert.Equal("", RivalsOf(3));
+    }
+
+    [Fact]
+    public void WAL_of_the_original_after_a_rebuild_makes_both_clusters_rivals()
+    {
+        Branch(2, parent: 1, segment: 10, minute: 11, Rebuilt(11));
+        Wal(2, 10, 30, 12);
+        Backup("F2", 2, 11, 12);
+        Wal(1, 10, 10, 11);
+
+        Assert.Equal(("2", "1"), (RivalsOf(1), RivalsOf(2)));
+        Assert.Equal(("TwoHistories", "TwoHistories"), (Plan(), Plan(new(At(13)))));
+        Assert.Equal(("F1 on 1", "F2 F1 on 2"), (Plan(new(Timeline: new(1))), Plan(new(Timeline: new(2)))));
+        Assert.Equal("NoWal", Plan(new(Timeline: new(7))));
+
+        // A failover of the original does not settle the question. An informed rebuild does.
+        Branch(3, parent: 1, segment: 11, minute: 13, Failover);
+        Wal(3, 11, 12, 14);
+        Assert.Equal(("2", "TwoHistories"), (RivalsOf(3), Plan()));
+        Branch(4, parent: 3, segment: 13, minute: 20, Rebuilt(20));
+        Wal(4, 13, 14, 21);
+        Assert.Equal(("", "F1 on 4"), (RivalsOf(4), Plan()));
+    }
+
+    [Fact]
+    public void A_timeline_number_that_the_original_has_taken_meanwhile_is_a_rival()
+    {
+        RecoveryPath copy = HistoryMarks.PathOf(TimelineHistory.Parse(new(2), $"1\t0/A000000\t{Rebuilt(11)}\n")!, SegmentBytes);
+        Assert.Empty(RivalRules.Proven(archive, copy));
+
+        Branch(2, parent: 1, segment: 10, minute: 12, Failover);
+        Assert.Equal([new TimelineId(2)], RivalRules.Proven(archive, copy));
+    }
+
+    [Theory]
+    [InlineData(11, "F1 on 2")]
+    [InlineData(60, "TwoHistories")]
+    public void An_unmarked_copy_differs_from_a_failover_by_the_time_of_the_parents_WAL(int minute, string expected)
+    {
+        Branch(2, parent: 1, segment: 10, minute: 11, Failover);
+        Wal(2, 10, 12, 12);
+        Wal(1, 10, 14, minute);
+
+        Assert.Equal((expected, ""), (Plan(), RivalsOf(2)));
+    }
+
+    [Theory]
+    [InlineData("before 2027-01-01 00:05:00+00")]
+    [InlineData("before 2027-01-01 00:05:00+00; accepted at 2027-01-01 00:11:00.000 UTC")]
+    public void A_target_follows_the_timeline_that_was_in_use(string reason)
+    {
+        Backup("D1", 1, 8, 9);
+        Branch(2, parent: 1, segment: 5, minute: 11, reason);
+        Wal(2, 5, 8, 20);
+        Branch(3, parent: 1, segment: 4, minute: 21, "before 2027-01-01 00:03:00+00");
+        Wal(3, 4, 6, 30);
+
+        Assert.Equal(("D1 F1 on 1", "F1 on 2", "F1 on 3"), (Plan(new(At(10))), Plan(new(At(12))), Plan(new(At(22)))));
+        Assert.Equal(("NoBackup", "NoBackup"), (Plan(new(At(0))), Plan(new(Backup: "D1"))));
+    }
+
+    [Fact]
+    public void A_fallback_goes_to_the_full_backup_and_never_across_missing_WAL()
+    {
+        Backup("F2", 1, 12, 12);
+        Backup("D2", 1, 13, 13);
+        Backup("D3", 1, 14, 14);
+        Wal(1, 12, 15, 15);
+
+        Assert.Equal(("D3 D2 F2 on 1", "D2 on 1"), (Plan(), Plan(new(Backup: "D2"))));
+        Assert.Equal("F2", Assert.Single(RecoveryPlanner.AfterDamage(Planned(new()).Backups)).Label);
+        Assert.Equal("1:10-11", $"{Planned(new(Backup: "F1")).Missing}");
+    }
+
+    [Fact]
+    public void The_WAL_of_a_newer_major_version_is_named_as_left_out()
+    {
+        Assert.Empty(Planned(new()).LeftOut);
+        archives.Add(new("17-2", 2, 17, "000000010000000000000021"));
+
+        Assert.Contains("000000010000000000000021", Assert.Single(Planned(new()).LeftOut));
+    }
+
+    [Fact]
+    public void The_window_is_interrupted_by_missing_WAL_and_continues_over_a_failover()
+    {
+        Backup("D1", 1, 5, 5);
+        Backup("F2", 1, 12, 20);
+        Wal(1, 12, 14, 25);
+        Branch(2, parent: 1, segment: 15, minute: 26, Failover);
+        Wal(2, 15, 16, 30);
+        Backup("F3", 2, 20, 40);
+
+        Assert.Equal(
+            [new RecoveryInterval(At(1).AddSeconds(1), At(10)), new RecoveryInterval(At(20).AddSeconds(1), At(30))],
+            RecoveryPlanner.Window(backups, archive, archive.PathTo(new(2))).ToArray());
+    }
+
+    [Fact]
+    public void Retention_in_days_keeps_the_last_backup_before_the_period()
+    {
+        foreach (int day in new[] { 1, 5, 6, 7 }) Backup($"F{day}", 1, 2, day * 1440);
+        BackupSettings settings = BackupSettings.Read(SettingMap.Empty);
+
+        Assert.Equal(2, RetentionRules.Configured(settings, backups, At(7 * 1440)));
+        Assert.Equal(4, RetentionRules.Configured(settings with { RetentionDays = 3 }, backups, At(7 * 1440)));
+    }
+
+    [Fact]
+    public void The_last_clean_backup_is_kept_with_its_full_backup()
+    {
+        Backup("D1", 1, 3, 2);
+        Assert.Null(RetentionRules.LastClean(backups));
+        foreach (string label in new[] { "D2", "F2", "F3" }) backups.Add(backups[0] with { Label = label, IsFull = label[0] == 'F', HasPageErrors = true });
+
+        StoredBackup clean = RetentionRules.LastClean(backups)!;
+        Assert.Equal(("D1", 3), (clean.Label, RetentionRules.Including(clean, backups)));
+    }
+
+    private static DateTimeOffset At(int minute) => Midnight.AddMinutes(minute);
+
+    private void Backup(string label, uint timeline, long segment, int minute) => backups.Add(
+        new(label, 1, 15, "15-1", SegmentRange.Of(new(timeline), segment).Name(SegmentBytes), At(minute), 0, false, SegmentBytes, null)
+        {
+            End = new((ulong)(segment * SegmentBytes) + 100),
+            IsFull = label[0] == 'F',
+        });
+
+    private void Wal(uint timeline, long first, long last, int minute) => archive = archive with
+    {
+        Segments = archive.Segments + new WalSet(new SegmentRange(new(timeline), first, last + 1)),
+        ArchivedAt = archive.ArchivedAt.SetItem(SegmentRange.Of(new(timeline), last), At(minute)),
+    };
+
+    private void Branch(uint timeline, uint parent, long segment, int minute, string reason)
+    {
+        histories[timeline] = $"{histories[parent]}\n{parent}\t{new Lsn((ulong)(segment * SegmentBytes))}\t{reason}\n";
+        RecoveryPath path = HistoryMarks.PathOf(TimelineHistory.Parse(new(timeline), histories[timeline])!, SegmentBytes);
+        archive = archive with
+        {
+            Paths = archive.Paths.Add(path.Timeline, path),
+            ArchivedAt = archive.ArchivedAt.Add(SegmentRange.Of(path.Timeline, 0), At(minute)),
+        };
+    }
+
+    /// <summary>The stored format of a rebuild from the archive as it is now.</summary>
+    private string Rebuilt(int minute) => $"rebuilt at 2027-01-01 00:{minute}:00.000 UTC from an archive that ended with "
+        + string.Join(' ', archive.Ends.Select(static end => end.Name(SegmentBytes)));
+
+    private string RivalsOf(uint timeline) => string.Join(' ', RivalRules.Proven(archive, archive.PathTo(new(timeline))));
+
+    private RebuildPlan Planned(RecoveryRequest request) => (RebuildPlan)RecoveryPlanner.Plan(backups, archives, archive, request);
+
+    private string Plan(RecoveryRequest? request = null) => RecoveryPlanner.Plan(backups, archives, archive, request ?? new()) switch
+    {
+        RebuildPlan plan => $"{string.Join(' ', plan.Backups.Select(static backup => backup.Label))} on {plan.Timeline}",
+        var refusal => $"{((RecoveryRefusal)refusal).Obstacle}",
+    };
+}
