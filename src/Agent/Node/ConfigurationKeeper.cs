@@ -14,6 +14,7 @@ using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -116,6 +117,8 @@ internal sealed partial class ConfigurationKeeper
         if (failure.Length == 0)
             foreach (string notice in state.Settings.Notices) LogConfigurationNotice(notice);
         PostgresSettings settings = AgentSettings.ForPostgres(file.Read, state.Settings);
+        // The node has lost its TLS files, and has no other certificate yet.
+        if (file.Read.Tls is null && TlsRequirement.IsRecorded(state)) settings = ManagedTls.RejectPlainLogins(settings);
         if (isStandbyLeader && settings.AsStandbyLeader is { } leading) settings = settings with { AsReplica = leading };
         if (ArchivedWalRules.FormerRestoreCommand(state) is { } restore)
             settings = settings with { RecoveryConf = settings.RecoveryConf.SetItem("restore_command", restore) };

@@ -73,6 +73,12 @@ internal static class TlsVerbs
 
     private static async Task EnableAsync(TlsRollout rollout, TlsState? state, TlsMode? wanted, Terminal terminal, CancellationToken cancellation)
     {
+        if (state is null && (await rollout.ReadAsync(cancellation)).IsRequired)
+        {
+            terminal.Output.WriteLine("No member has the cluster's CA, so a new one is created. Every client that verifies certificates needs it.");
+            state = new(1, TlsMode.Required, CertificateIssuer.NewAuthority(DateTimeOffset.UtcNow));
+        }
+
         TlsMode goal = wanted ?? (state?.Mode == TlsMode.Required ? TlsMode.Required : TlsMode.Verified);
 
         // The way back must not wait for a requirement that a member cannot meet.

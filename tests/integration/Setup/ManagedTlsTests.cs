@@ -104,14 +104,13 @@ public sealed class ManagedTlsTests
         Assert.Equal((202, 202), (await ReloadAsync(witness, "http"), await ReloadAsync(witness, "https")));
         await UnderLoadAsync(first, Verified(first), [first, second, witness], () => cluster.MustAsync("tls", "enable", "--require", "-c", first.File));
 
-        // A repetition repairs a node, and keeps the CA and the requirement.
+        // A node without its files asks the others. A repetition keeps the CA and the requirement.
         await witness.CrashAsync();
         File.WriteAllText(FilesOf(witness).StateFile, "{}");
         await cluster.RefusedAsync("move that directory away", "run", witness.File);
         Directory.Delete(FilesOf(witness).Location, recursive: true);
         Start(cluster, witness);
-        await Wait.UntilAsync("the plain witness", async () => (string?)(await first.GetAsync("/state")).Json?["peers"]?["n3"]?["api_url"] == witness.Api);
-        Assert.Matches("failed +agent +n3: .*tls enable", (await cluster.TryAsync("doctor", "-c", first.File)).Output);
+        await Wait.UntilAsync("a new certificate on the witness", () => AnswersAsync(witness));
         await cluster.MustAsync("tls", "enable", "-c", first.File);
         Assert.Equal(roots, (await SaveRootsAsync(cluster, witness)).Output);
         await RequiresTlsAsync(cluster, first);
