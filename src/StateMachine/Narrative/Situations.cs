@@ -50,8 +50,13 @@ public static class Situations
     {
         if (voters.IsEmpty || voters.Any(static voter => voter.SeesLeader)) return null;
         int answering = voters.Count(static voter => voter.Answers), needed = voters.Length / 2 + 1;
+        int notChecked = voters.Count(static voter => voter.NotChecked is not null);
         foreach (VoterHealth voter in voters)
-            reasons.Add($"{voter.Name} {(voter.Answers ? "is reachable, but sees no Raft leader" : "is unreachable")}");
+            reasons.Add(voter.NotChecked is { } cause ? $"{voter.Name} was not checked: {cause}"
+                : $"{voter.Name} {(voter.Answers ? "is reachable, but sees no Raft leader" : "is unreachable")}");
+        // force-new-cluster can lose data, so only a voter's own word that it has no Raft leader justifies that advice.
+        if (answering == 0 || (answering < needed && answering + notChecked >= needed))
+            return $"the quorum was not checked, because only {answering} of {voters.Length} voters could be asked. Run this command on a voter";
         if (answering < needed)
             reasons.Add(
                 "start or reconnect the missing voters. If they are permanently lost, recover on one surviving node with "
