@@ -20,6 +20,20 @@ public sealed class SlowRestoreTests
     });
 
     [Fact]
+    public Task Restore_command_in_the_operators_own_file_counts_in_an_election() =>
+        GatedArchive.RunAsync(ThreeCopies with { DataNodes = 2, Witness = true }, restores: false, async (cluster, archive) =>
+        {
+            TestNode standby = await cluster.ReplicaAsync();
+            await File.AppendAllTextAsync($"{standby.DataDirectory}/postgresql.base.conf", $"restore_command = '{archive.RestoreCommand}'\n");
+            await standby.SqlAsync("SELECT pg_reload_conf()");
+            TestNode old = await LoseAfterArchivingAsync(cluster, archive, "restore-slow");
+
+            await cluster.OtherPrimaryAsync(old);
+
+            Assert.Equal(300L, await standby.SqlAsync("SELECT count(*) FROM rows"));
+        });
+
+    [Fact]
     public Task A_hung_archive_is_skipped_only_when_the_operator_accepts_the_loss() => GatedArchive.RunAsync(
         ThreeCopies with { DataNodes = 2, Witness = true }, restores: true, async (cluster, archive) =>
         {
