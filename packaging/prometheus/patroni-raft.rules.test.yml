@@ -317,6 +317,7 @@ tests:
       - {series: 'patroni_xlog_location{scope="a",name="n1"}', values: '1000000000x60'}
       - {series: 'patroni_xlog_received_location{scope="a",name="n2"}', values: '463129088x60'}
       - {series: 'patroni_postgres_timeline{scope="a",name="n1"}', values: '4x30 5x2 6x2 0x2 7x24'}
+      - {series: 'patroni_raft_recent_failovers{scope="a",name="n1"}', values: '0x30 1x2 2x5 3x24'}
     alert_rule_test:
       - eval_time: 12m
         alertname: PatroniRaftLag
@@ -337,8 +338,25 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, scope: a}
             exp_annotations:
-              summary: Cluster a changed its primary 3 times within an hour
+              summary: Cluster a lost its primary 3 times within an hour
               description: "`patroni-raft events` shows the causes. `patroni-raft pause` disables automatic failover while you investigate."
+
+  - name: three switchovers in a new production cluster without backups
+    interval: 1m
+    input_series:
+      - {series: 'patroni_postgres_timeline{scope="a",name="n1"}', values: '1x30 2x5 3x5 4x30'}
+      - {series: 'patroni_raft_recent_failovers{scope="a",name="n1"}', values: '0x70'}
+      - {series: 'patroni_raft_no_backups{scope="a",name="n1"}', values: '1x70'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: PatroniRaftFlapping, exp_alerts: []}
+      - {eval_time: 50m, alertname: PatroniRaftNoBackups, exp_alerts: []}
+      - eval_time: 65m
+        alertname: PatroniRaftNoBackups
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a}
+            exp_annotations:
+              summary: Cluster a takes no backups and discards its WAL
+              description: "Run `patroni-raft backup setup`. To run without backups, run `patroni-raft edit-config --set backup.disabled=true`."
 
   - name: a slot fills the disk while a synchronous standby is missing
     interval: 15s

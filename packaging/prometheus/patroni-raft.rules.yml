@@ -133,6 +133,14 @@ groups:
           summary: The backups of {{ $labels.scope }} have the problem {{ $labels.code }}
           description: "A backup or a verified restore is missing, overdue or failed. Run `patroni-raft backup list`."
 
+      - alert: PatroniRaftNoBackups
+        expr: max by (scope) (patroni_raft_no_backups) == 1
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: Cluster {{ $labels.scope }} takes no backups and discards its WAL
+          description: "Run `patroni-raft backup setup`. To run without backups, run `patroni-raft edit-config --set backup.disabled=true`."
+
       - alert: PatroniRaftBackupOld
         expr: time() - max by (scope) (patroni_raft_backup_timestamp_seconds != 0) > 8 * 86400
         labels: {severity: critical}
@@ -229,10 +237,11 @@ groups:
           description: Run `patroni-raft explain` to see the cause and any possible data loss.
 
       - alert: PatroniRaftFlapping
-        expr: max by (scope) (patroni_postgres_timeline) - min_over_time(max by (scope) (patroni_postgres_timeline > 0)[1h:1m]) >= 3
+        # Planned work changes the timeline too, so the timeline cannot tell this.
+        expr: max by (scope) (patroni_raft_recent_failovers) >= 3
         labels: {severity: critical}
         annotations:
-          summary: Cluster {{ $labels.scope }} changed its primary {{ $value }} times within an hour
+          summary: Cluster {{ $labels.scope }} lost its primary {{ $value }} times within an hour
           description: "`patroni-raft events` shows the causes. `patroni-raft pause` disables automatic failover while you investigate."
 
       - alert: PatroniRaftPausedForLong

@@ -1,8 +1,10 @@
 using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
+using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.Slots;
 using Patroni.Raft.StateMachine.State;
@@ -43,6 +45,8 @@ internal sealed class RaftMetrics
     private readonly Gauge diskFree;
     private readonly Gauge diskSize;
     private readonly Gauge primaryStalled;
+    private readonly Gauge recentFailovers;
+    private readonly Gauge noBackups;
     private readonly Gauge archivingFails, archiveBacklog, archiveGap, noCandidate;
     private readonly Gauge certificateTrouble, certificateExpiry;
     private readonly Gauge vip;
@@ -95,6 +99,10 @@ internal sealed class RaftMetrics
         diskSize = make.CreateGauge("patroni_raft_disk_size_bytes", "Size of a volume. The label is data or wal.", labelNames: ["volume"]);
         primaryStalled = make.CreateGauge("patroni_raft_primary_stalled",
             "Value is 1 while this primary shows signs of not serving clients, or no standby can connect to it, 0 otherwise.");
+        recentFailovers = make.CreateGauge("patroni_raft_recent_failovers",
+            "Unplanned losses of the leader within the last hour. Switchovers, manual failovers and clean shutdowns do not count.");
+        noBackups = make.CreateGauge("patroni_raft_no_backups",
+            "Value is 1 while archive_mode is on, but WAL is discarded and no backups are set up, as after init --production. 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         backups = new(make);
@@ -209,6 +217,8 @@ internal sealed class RaftMetrics
             diskTrouble.Set(snapshot.Report.DiskTrouble.Length > 0 ? 1 : 0);
             SetVolumes(snapshot);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
+            recentFailovers.Set(Failovers.InLastHour(snapshot.State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+            noBackups.Set(BackupHealth.AwaitsSetup(snapshot.State) ? 1 : 0);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             archiveBacklog.Set(snapshot.ArchiveBacklog);
             noCandidate.Set(Takeover.Problem(snapshot.State) is null ? 0 : 1);

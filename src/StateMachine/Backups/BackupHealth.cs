@@ -29,6 +29,12 @@ public static class BackupHealth
     public static IEnumerable<MemberProblem> OfRecord(ClusterState state, long unixMs) =>
         Stopped(state) is { } stopped ? [stopped] : OfRuns(state, unixMs);
 
+    /// <summary>Whether archiving is prepared, as <c>init --production</c> leaves it, but no backups were set up or declined.</summary>
+    public static bool AwaitsSetup(ClusterState state) =>
+        state is { IsStandbyCluster: false, Settings: { Backup: { IsOn: false, IsDisabled: false }, Postgresql.Parameters: var parameters } }
+        && parameters.GetValueOrDefault("archive_mode") is "on" or "always" && !parameters.ContainsKey("archive_library")
+        && parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command);
+
     /// <summary>Whether <c>backup list</c> shows the problem with this code.</summary>
     public static bool IsBackupCode(string code) =>
         code.StartsWith("backup.", StringComparison.Ordinal) || code.StartsWith("verify.", StringComparison.Ordinal);

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace Patroni.Raft.UnitTests.StateMachine;
 
-/// <summary>The time without a primary that <c>explain</c> gives for a planned change.</summary>
+/// <summary>How <c>explain</c> and the metrics count a planned change.</summary>
 public sealed class PlannedOutageTests
 {
     private static readonly NodeName A = new("a");
@@ -30,5 +30,20 @@ public sealed class PlannedOutageTests
         cluster.Promote(2, 1, 1000);
 
         Assert.InRange(LeadershipStories.Tell(cluster.State.Events)[0].Phases.WithoutPrimaryMs!.Value, 4_000, 4_100);
+    }
+
+    [Theory]
+    [InlineData(VacancyReason.Switchover, 0)]
+    [InlineData(VacancyReason.Shutdown, 0)]
+    [InlineData(VacancyReason.StartFailed, 1)]
+    [InlineData(VacancyReason.LeaseExpired, 1)]
+    public void Only_an_unplanned_change_of_the_last_hour_is_a_failover(VacancyReason reason, int failovers)
+    {
+        TestCluster cluster = TestCluster.Led("a", "b");
+        if (reason == VacancyReason.LeaseExpired) cluster.Expire();
+        else cluster.Release(reason, 900);
+
+        Assert.Equal(failovers, Failovers.InLastHour(cluster.State, cluster.NowMs));
+        Assert.Equal(0, Failovers.InLastHour(cluster.State, cluster.NowMs + 3_600_000));
     }
 }
