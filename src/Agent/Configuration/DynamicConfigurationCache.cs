@@ -31,7 +31,7 @@ public static class DynamicConfigurationCache
             var json = File.ReadAllText(path);
             List<ConfigurationProblem> ignored = [];
             // Patroni stores whatever it is given.
-            if (SettingJson.ParseObject(json, []) is { } stored && IgnoredSettings.OfDynamic(stored, ignored) is var used && ignored.Count > 0)
+            if (SettingJson.ParseObject(json, []) is { } stored && IgnoredSettings.OfDynamic(stored, ignored) is var used && !ReferenceEquals(used, stored))
                 json = SettingJson.Write(used);
             warnings?.AddRange(ignored.Select(warning => warning with { Source = path }));
             var (read, problems) = DynamicConfiguration.Parse(json);

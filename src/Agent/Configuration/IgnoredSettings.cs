@@ -28,6 +28,7 @@ public static partial class IgnoredSettings
     public static SettingMap OfNode(SettingSchema schema, SettingMap document, ICollection<ConfigurationProblem> warnings)
     {
         List<ConfigurationProblem> problems = [];
+        document = WholeNumbers.In(schema, document);
         foreach (SettingEntry entry in document.Entries.Where(static entry => OwnSections.Contains(entry.Key) && entry.Value is not SettingNull))
         {
             if (entry.Value is SettingMap map && map.Entries.Any(inner => schema.Known(entry.Key)!.Known(inner.Key) is not null)) continue;
@@ -43,6 +44,7 @@ public static partial class IgnoredSettings
     public static SettingMap OfDynamic(SettingMap document, ICollection<ConfigurationProblem> warnings)
     {
         List<ConfigurationProblem> problems = [];
+        document = WholeNumbers.In(DynamicConfigurationSchema.Root, document);
         new SettingValidator(DynamicConfigurationSchema.Root, SettingPlaces.Dynamic, problems).Validate(document);
         return Without(DynamicConfigurationSchema.Root, document, [.. problems, .. OfRules(document)], warnings);
     }

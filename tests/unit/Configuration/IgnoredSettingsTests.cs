@@ -72,6 +72,17 @@ public sealed class IgnoredSettingsTests : IDisposable
     }
 
     [Fact]
+    public void Whole_number_with_a_decimal_point_is_an_integer()
+    {
+        ConfigurationResult result = files.Load(Minimal, set:
+            ["bootstrap.dcs={synchronous_node_count: 2.0, postgresql: {parameters: {max_connections: 120.0, random_page_cost: 2.0}}}"]);
+        Assert.Empty(result.Warnings);
+        DynamicConfiguration read = DynamicConfiguration.ReadAccepted(result.Configuration!.Bootstrap.DynamicJson);
+        Assert.Equal((2, "120"), (read.SynchronousNodeCount, read.Postgresql.Parameters["max_connections"]));
+        Assert.Equal("2.0", read.Postgresql.Parameters["random_page_cost"]);
+    }
+
+    [Fact]
     public void Invalid_slot_is_omitted_whole()
     {
         ConfigurationResult result = files.Load(Minimal, set:
