@@ -20,11 +20,14 @@ internal static class DoctorVerb
             HelpName = "FILE",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new Command("doctor", "Check all nodes, their connections and the production checklist") { format, bundle };
+        Argument<string?> name = Verbs.ClusterVerb.ClusterName();
+        var command = new Command("doctor", "Check all nodes, their connections and the production checklist") { name, format, bundle };
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
             using SignedClient cluster = client.OpenSigned(parsed);
+            // The configuration knows the name even while the cluster is down.
+            if (parsed.GetValue(name) != cluster.Found.Scope) await Verbs.ClusterVerb.CheckNameAsync(client, parsed, parsed.GetValue(name), stop);
             using SupportBundle? archive = parsed.GetResult(bundle) is null ? null : new(parsed.GetValue(bundle));
             Diagnosis diagnosis = await Diagnosis.TakeAsync(cluster, stop);
             int Count(string status) =>

@@ -18,6 +18,8 @@ internal static class HelpExamples
         "doctor",
         "doctor --bundle",
         "restart-agent node1",
+        "stop-cluster --force",
+        "start-cluster",
         "run /etc/patroni-raft/main.yml",
         "run cluster.yml --name node1",
         "witness /etc/patroni-raft/main.yml",

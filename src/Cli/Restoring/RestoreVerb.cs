@@ -48,6 +48,7 @@ internal static class RestoreVerb
         };
         var force = ClusterVerb.Force();
         var check = OperationDisplay.Check();
+        check.Description = "With --accept: check the preconditions, print the plan and change nothing";
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
             { to, named, latest, timeline, before, backup, accept, cancel, method, name, force, check };
         command.Validators.Add(result =>

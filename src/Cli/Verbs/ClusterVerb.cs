@@ -21,6 +21,7 @@ internal static class ClusterVerb
     public static Option<int?> Group()
     {
         var group = Values.Integer("--group", "Citus group");
+        group.Hidden = true;
         group.Validators.Add(static result => result.AddError("Citus clusters are not supported. Omit --group."));
         return group;
     }
@@ -52,6 +53,37 @@ internal static class ClusterVerb
             throw;
         }
     }
+
+    /// <summary>Opens the cluster for a command with <c>[CLUSTER_NAME] [MEMBER_NAMES]...</c>, whose first word may be a member.</summary>
+    public static async Task<(ClusterClient Cluster, ClusterView View, string[] Members)> OpenAsync(
+        ClientOptionSet client, ParseResult parsed, string? first, string[]? rest, CancellationToken cancellation)
+    {
+        var (cluster, view) = await OpenAsync(client, parsed, null, cancellation);
+        if (first is not null && first != view.Scope && view.All.Any(member => member.Name == first)) return (cluster, view, [first, .. rest ?? []]);
+        try
+        {
+            ClusterClient.CheckName(first, view);
+            return (cluster, view, rest ?? []);
+        }
+        catch (CliException)
+        {
+            cluster.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Refuses another cluster's name, for a command that otherwise need not read the cluster.</summary>
+    public static async Task CheckNameAsync(ClientOptionSet client, ParseResult parsed, string? name, CancellationToken cancellation)
+    {
+        if (name is not null) (await OpenAsync(client, parsed, name, cancellation)).Cluster.Dispose();
+    }
+
+    /// <summary>An argument with one name, which the cluster's name may precede. See <see cref="Split"/>.</summary>
+    public static Argument<string[]> AfterClusterName(string name, string description) => new(name)
+    { HelpName = $"[CLUSTER_NAME] {name}", Description = description, Arity = new(1, 2) };
+
+    /// <summary>The words of an <see cref="AfterClusterName"/> argument.</summary>
+    public static (string? Cluster, string Name) Split(string[]? words) => (words!.Length > 1 ? words[0] : null, words[^1]);
 
     /// <summary>A time as patronictl reads it, local without a time zone; null or "now" is now.</summary>
     /// <exception cref="CliException">It cannot be read.</exception>

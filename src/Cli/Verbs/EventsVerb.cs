@@ -36,10 +36,12 @@ internal static class EventsVerb
             "Show only operator requests, with user, address and reason. Requires credentials for changing the cluster"
         };
         format.AcceptOnlyFromAmong("pretty", "json");
-        var command = new Command("events", "Show the event log of the cluster") { follow, since, limit, audit, format };
+        var name = ClusterVerb.ClusterName();
+        var command = new Command("events", "Show the event log of the cluster") { name, follow, since, limit, audit, format };
         command.SetAction(async (parsed, stop) =>
         {
             var start = Since(parsed.GetValue(since));
+            await ClusterVerb.CheckNameAsync(client, parsed, parsed.GetValue(name), stop);
             using var cluster = client.Open(parsed);
             Func<EventRecord, string> line = parsed.GetValue(format) == "json" ? EventLines.Json : EventLines.Text;
             var isAudit = parsed.GetValue(audit);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Patroni.Raft.Api.Contracts;
@@ -20,6 +21,7 @@ internal static class ExplainVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
+        var name = ClusterVerb.ClusterName();
         var which = new Argument<int?>("N")
         {
             Description = "Leader change to explain: 1 is the latest, 2 is the previous change",
@@ -40,15 +42,18 @@ internal static class ExplainVerb
         var list = new Option<bool>("--list", "-l") { Description = "List the leader changes in the event log" };
         var format = Format();
         var command = new Command("explain", "Explain the last failover or switchover, "
-            + "or why the cluster has no leader") { which, epoch, timeline, list, format };
+            + "or why the cluster has no leader") { name, which, epoch, timeline, list, format };
         command.SetAction(async (parsed, stop) =>
         {
-            if (new[] { parsed.GetValue(which) is not null, parsed.GetValue(epoch) is not null, parsed.GetValue(timeline) is not null }.Count(
+            var (scope, change) = (parsed.GetValue(name), parsed.GetValue(which));
+            if (change is null && int.TryParse(scope, NumberStyles.None, CultureInfo.InvariantCulture, out var alone)) (scope, change) = (null, alone);
+            if (new[] { change is not null, parsed.GetValue(epoch) is not null, parsed.GetValue(timeline) is not null }.Count(
                 given => given) > 1)
             {
                 throw new CliException("N, --epoch and --timeline are mutually exclusive", 2);
             }
 
+            await ClusterVerb.CheckNameAsync(client, parsed, scope, stop);
             using var cluster = client.Open(parsed);
             var survey = await GroupSurvey.TakeAsync(cluster.Api, stop);
             var events = ReplicatedState.ParseEvents(await ReadAsync(cluster, survey, "/events", stop)).Events;
@@ -59,7 +64,7 @@ internal static class ExplainVerb
                 return 0;
             }
 
-            var chosen = Choose(stories, parsed.GetValue(which), parsed.GetValue(epoch), parsed.GetValue(timeline));
+            var chosen = Choose(stories, change, parsed.GetValue(epoch), parsed.GetValue(timeline));
             var explanation = chosen is not null
                 ? new Explanation(null, [chosen])
                 : new Explanation(await NowAsync(cluster, survey, events, stop), [.. stories.Take(1)]);

@@ -70,7 +70,8 @@ internal static class InformationVerbs
     private static string Versions(StatusResponse? status)
     {
         var postgres = status?.ServerVersion is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
-        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}";
+        var agent = status?.Raft?.Version is { Length: > 0 } own ? $" (patroni-raft {own})" : "";
+        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}{agent}";
     }
 
     private static Command Dsn(ClientOptionSet client, Terminal terminal)

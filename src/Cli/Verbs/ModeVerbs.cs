@@ -26,7 +26,7 @@ internal static class ModeVerbs
         root.Subcommands.Add(End("unfence", "End a manual fence, so that PostgreSQL can start again", "/fence/", client, terminal));
     }
 
-    private static Argument<string> Member() => new("MEMBER") { Description = "Name of the member" };
+    private static Argument<string[]> Member() => ClusterVerb.AfterClusterName("MEMBER", "Name of the member");
 
     private static Command Set(string name, string description, string path, ClientOptionSet client, Terminal terminal)
     {
@@ -41,9 +41,9 @@ internal static class ModeVerbs
 
         command.SetAction(async (parsed, stop) =>
         {
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, null, stop);
+            var (scope, who) = ClusterVerb.Split(parsed.GetValue(member));
+            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, scope, stop);
             using var opened = cluster;
-            var who = parsed.GetValue(member)!;
             if (isFence && !parsed.GetValue(force) && !terminal.Confirm(await QuestionAsync(cluster, view, who, stop)))
             {
                 throw new CliException("Aborting");
@@ -61,8 +61,10 @@ internal static class ModeVerbs
         var command = new Command(name, description) { member };
         command.SetAction(async (parsed, stop) =>
         {
+            var (scope, who) = ClusterVerb.Split(parsed.GetValue(member));
+            await ClusterVerb.CheckNameAsync(client, parsed, scope, stop);
             using var cluster = client.Open(parsed);
-            return await SendAsync(cluster, HttpMethod.Delete, path + Uri.EscapeDataString(parsed.GetValue(member)!), null, terminal, stop);
+            return await SendAsync(cluster, HttpMethod.Delete, path + Uri.EscapeDataString(who), null, terminal, stop);
         });
         return command;
     }

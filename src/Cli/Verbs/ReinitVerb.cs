@@ -22,7 +22,7 @@ internal static class ReinitVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var (name, members, force) = (ClusterVerb.RequiredClusterName(), ClusterVerb.MemberNames(), ClusterVerb.Force());
+        var (name, members, force) = (ClusterVerb.ClusterName(), ClusterVerb.MemberNames(), ClusterVerb.Force());
         var fromLeader = new Option<bool>("--from-leader") { Description = "Get basebackup from leader" };
         var wait = new Option<bool>("--wait") { Description = "Wait until reinitialization completes" };
         var check = OperationDisplay.Check();
@@ -30,10 +30,10 @@ internal static class ReinitVerb
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            var (cluster, view, named) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), parsed.GetValue(members), stop);
             using var opened = cluster;
             var forced = parsed.GetValue(force);
-            var chosen = MemberSelection.Choose(view, parsed.GetValue(members) ?? [], "replica", forced, "reinitialize", terminal);
+            var chosen = MemberSelection.Choose(view, named, "replica", forced, "reinitialize", terminal);
             if (parsed.GetValue(check))
             {
                 foreach (var member in chosen)

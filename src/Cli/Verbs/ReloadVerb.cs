@@ -10,15 +10,15 @@ internal static class ReloadVerb
 {
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var (name, members, role, force) = (ClusterVerb.RequiredClusterName(), ClusterVerb.MemberNames(),
+        var (name, members, role, force) = (ClusterVerb.ClusterName(), ClusterVerb.MemberNames(),
             MemberSelection.RoleOption("Reload only members with this role"), ClusterVerb.Force());
         var command = new Command("reload", "Reload cluster member configuration") { name, members, ClusterVerb.Group(), role, force };
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            var (cluster, view, named) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), parsed.GetValue(members), stop);
             using var opened = cluster;
-            var chosen = MemberSelection.Choose(view, parsed.GetValue(members) ?? [], parsed.GetValue(role) ?? "any", parsed.GetValue(force), "reload",
+            var chosen = MemberSelection.Choose(view, named, parsed.GetValue(role) ?? "any", parsed.GetValue(force), "reload",
                 terminal);
             MemberSelection.Confirm(chosen, parsed.GetValue(force), "reload", terminal);
             var loopWait = SettingHints.Seconds(await cluster.LoopWaitMsAsync(stop));

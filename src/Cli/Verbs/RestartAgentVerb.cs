@@ -14,14 +14,15 @@ internal static class RestartAgentVerb
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var node = new Argument<string>("NODE") { Description = "Name of the member or witness" };
+        var node = ClusterVerb.AfterClusterName("NODE", "Name of the member or witness");
         var timeout = Values.Integer("--timeout", "Seconds for the new agent to start, before a primary is fenced (default: 300)");
         var command = new Command("restart-agent", "Restart or upgrade an agent while PostgreSQL keeps running") { node, timeout };
         root.Subcommands.Add(command);
         command.SetAction(async (parsed, stop) =>
         {
-            using var cluster = (await ClusterVerb.OpenAsync(client, parsed, null, stop)).Item1;
-            await RunAsync(cluster.Api, parsed.GetValue(node)!, parsed.GetValue(timeout) ?? AgentRestartRequest.DefaultSeconds, terminal, stop);
+            var (scope, name) = ClusterVerb.Split(parsed.GetValue(node));
+            using var cluster = (await ClusterVerb.OpenAsync(client, parsed, scope, stop)).Item1;
+            await RunAsync(cluster.Api, name, parsed.GetValue(timeout) ?? AgentRestartRequest.DefaultSeconds, terminal, stop);
             return 0;
         });
     }

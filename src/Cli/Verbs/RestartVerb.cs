@@ -12,11 +12,13 @@ namespace Patroni.Raft.Cli.Verbs;
 /// <summary><c>restart</c>, with patronictl's questions in its order.</summary>
 internal static partial class RestartVerb
 {
+    private const string RollingChooses = "--rolling chooses the members itself. Omit the member names, --role and --any.";
+
     private sealed record Wish(bool Any, string? Scheduled, string? Version, bool Pending, string? Timeout, bool Force);
 
     public static void AddTo(RootCommand root, ClientOptionSet client, Terminal terminal)
     {
-        var (name, members, role, force) = (ClusterVerb.RequiredClusterName(), ClusterVerb.MemberNames(),
+        var (name, members, role, force) = (ClusterVerb.ClusterName(), ClusterVerb.MemberNames(),
             MemberSelection.RoleOption("Restart only members with this role"), ClusterVerb.Force());
         var any = new Option<bool>("--any") { Description = "Restart a single member only" };
         var scheduled = new Option<string?>("--scheduled") { Description = "Timestamp of a scheduled restart in unambiguous format (e.g. ISO 8601)" };
@@ -36,7 +38,7 @@ internal static partial class RestartVerb
             var isRolling = parsed.GetValue(rolling);
             if (isRolling && (parsed.GetValue(members) is [_, ..] || parsed.GetValue(any) || parsed.GetValue(role) is not (null or "any")))
             {
-                throw new CliException("--rolling chooses the members itself. Omit the member names, --role and --any.");
+                throw new CliException(RollingChooses);
             }
 
             if (!isRolling && (parsed.GetValue(check) || parsed.GetValue(drain) is not null))
@@ -44,16 +46,17 @@ internal static partial class RestartVerb
                 throw new CliException("--check and --drain need --rolling.");
             }
 
-            var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
+            var (cluster, view, named) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), parsed.GetValue(members), stop);
             using var opened = cluster;
             if (isRolling)
             {
+                if (named.Length > 0) throw new CliException(RollingChooses);
                 var goal = new RollingRestartParameters(parsed.GetValue(pending), parsed.GetValue(version), ClusterVerb.Scheduled(parsed.GetValue(scheduled)));
                 goal = goal with { Drain = Seconds(parsed, drain) ?? goal.Drain, Timeout = Seconds(parsed, timeout) };
                 return await RollingRestart.RunAsync(cluster, view, goal, parsed.GetValue(check), parsed.GetValue(force), terminal, stop);
             }
 
-            var chosen = MemberSelection.Choose(view, parsed.GetValue(members) ?? [], parsed.GetValue(role) ?? "any", parsed.GetValue(force), "restart",
+            var chosen = MemberSelection.Choose(view, named, parsed.GetValue(role) ?? "any", parsed.GetValue(force), "restart",
                 terminal);
             var wish = new Wish(parsed.GetValue(any), parsed.GetValue(scheduled), parsed.GetValue(version), parsed.GetValue(pending), parsed.GetValue(timeout),
                 parsed.GetValue(force));

@@ -57,7 +57,7 @@ public sealed class ErrorMessageTests : IAsyncLifetime
     [Theory]
     [InlineData("events --limit x", "Invalid value for '--limit': 'x' is not an integer")]
     [InlineData("events --limit -1", "Invalid value for '--limit': '-1' is not an integer")]
-    [InlineData("explain x", "Invalid value for 'N': 'x' is not an integer")]
+    [InlineData("explain main x", "Invalid value for 'N': 'x' is not an integer")]
     [InlineData("explain --timeline x", "Invalid value for '--timeline': 'x' is not an integer")]
     [InlineData("restore --to-name a --timeline x", "Invalid value for '--timeline': 'x' is not an integer")]
     [InlineData("edit-config --revert x", "Invalid value for '--revert': 'x' is not an integer")]

@@ -35,11 +35,13 @@ public sealed class HelpTests
     [MemberData(nameof(Verbs))]
     public async Task Of_a_verb(string verb)
     {
-        var recorded = Recorded(verb);
+        // The Citus option is hidden, and the cluster's name is optional wherever that is unambiguous.
+        var recorded = string.Join('\n', Recorded(verb).Split('\n').Where(static line => !line.Contains("Citus group", StringComparison.Ordinal)));
+        if (verb is "restart" or "reload" or "reinit") recorded = recorded.Replace(" CLUSTER_NAME ", " [CLUSTER_NAME] ", StringComparison.Ordinal);
         var shown = await HelpAsync([verb, "--help"]);
         if (!Ours.TryGetValue(verb, out var ours))
         {
-            Assert.Equal(recorded, shown);
+            Assert.Equal(Collapsed(recorded), Collapsed(shown));
             return;
         }
 

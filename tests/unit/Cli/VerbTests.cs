@@ -46,7 +46,7 @@ public sealed class VerbTests : IAsyncLifetime
     [InlineData("list --extendet", "Error: No such option: --extendet; did you mean --extended?\nTry 'patroni-raft list --help' for help.\n")]
     [InlineData("list -f xml", "Try 'patroni-raft list --help' for help.\n")]
     [InlineData("raft add", "Try 'patroni-raft raft add --help' for help.\n")]
-    [InlineData("restart", "Try 'patroni-raft restart --help' for help.\n")]
+    [InlineData("remove", "Try 'patroni-raft remove --help' for help.\n")]
     [InlineData("flush lab something", "'something' is not one of 'restart', 'switchover'.\nTry 'patroni-raft flush --help' for help.\n")]
     [InlineData("list -w 0", "0 must be greater than 0 and at most 86400 seconds.\nTry 'patroni-raft list --help' for help.\n")]
     [InlineData("list -d ftp://x", "Error: 'ftp://x' is not a REST API address. This cluster does not use ftp. Use http://host:8008.\n")]
