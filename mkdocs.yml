@@ -54,6 +54,7 @@ nav:
       - connecting.md
       - sandbox.md
       - pooler.md
+      - everyday-changes.md
       - maintenance.md
       - cluster-operations.md
       - membership.md
@@ -70,6 +71,7 @@ nav:
       - kubernetes.md
       - scripts.md
       - troubleshooting.md
+      - plain-postgresql.md
   - Reference:
       - configuration.md
       - cli.md
