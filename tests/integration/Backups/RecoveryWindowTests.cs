@@ -8,6 +8,63 @@ namespace Patroni.Raft.IntegrationTests.Backups;
 public sealed class RecoveryWindowTests
 {
     [Fact]
+    public Task Recovery_passes_a_damaged_backup_and_an_accepted_restore() => SetupCluster.RunAsync(async cluster =>
+    {
+        (SetupNode a, SetupNode staging) = (cluster["a"], cluster["staging"]);
+        string repository = Path.Combine(cluster.Root, "repository"), options = Path.Combine(cluster.Root, "pgbackrest.conf");
+        await File.WriteAllTextAsync(options, $"""
+            [global]
+            repo1-path={repository}
+            repo1-retention-full=3
+            archive-async=y  # faster
+            job-retry=0
+
+            [global:archive-push]
+            process-max="2"
+
+            [main]
+            pg1-path=/var/lib/postgresql/15/main
+            """);
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.RefusedAsync("zstd", "backup", "setup", "-c", a.File, "--repo", repository, "--option", "compress-type=zstd");
+        await cluster.SetUpAsync(a, "--repo", repository, "--options-file", options);
+        Assert.Equal(3, (int?)(await a.GetAsync("/config")).Json!["backup"]!["retention"]);
+        await a.SqlAsync("ALTER SYSTEM SET work_mem = '7MB'");
+        await a.ArchiveRowAsync();
+        await cluster.BackupAsync(a, "now");
+        string differential = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*D").Single();
+        FlipBit(Path.Combine(differential, "bundle/1"), 100);
+        await a.SqlAsync("INSERT INTO orders VALUES (2)");
+        await a.SqlAsync("SELECT 1 FROM pg_create_restore_point('before')");
+        await a.SqlAsync("DROP TABLE orders");
+
+        await cluster.RefusedAsync("Choose one of these backups", "restore", "-c", a.File, "--latest", "--backup", "absent", "--force");
+        Assert.Contains("is damaged", (await cluster.MustAsync("restore", "-c", a.File, "--to-name", "before", "--force")).Output);
+        Assert.True(Directory.Exists(Path.Combine(a.RaftDirectory, "pgbackrest/restore-spool")), "the copy has used the spool of the live server");
+        await cluster.MustAsync("restore", "-c", a.File, "--accept", "--force");
+        await a.SqlAsync("INSERT INTO orders VALUES (3)");
+        string time = (await a.SqlAsync("SELECT clock_timestamp()::text"))!;
+        await a.SucceedsAsync("full", "restore");
+        await a.ArchiveRowAsync();
+
+        JsonNode listed = await ListAsync(cluster, a);
+        Assert.Equal(3, listed["backups"]!.AsArray().Count);
+        JsonNode window = Assert.Single(listed["window"]!.AsArray())!;
+        Assert.Equal((long)listed["backups"]![0]!["ended_unix_ms"]! + 1000, (long)window["start_unix_ms"]!);
+        await a.CrashAsync();
+
+        // Without the last backup, the target lies between the restore and the next backup however fast that one was.
+        await Shell.MustAsync("pgbackrest", $"--config={a.RaftDirectory}/pgbackrest/pgbackrest.conf", "--stanza=main",
+            $"--set={listed["backups"]![2]!["label"]}", "expire");
+        string[] copy = ["init", "staging", "--from-repo", repository, "--from-cluster", "main", "--options-file", options, "--to", time, .. staging.Options];
+        await cluster.RefusedAsync("--pg shared_buffers=SIZE", [.. copy, "--pg", "shared_buffers=7TB"]);
+        Printed printed = await cluster.MustAsync([.. copy, "--pg", "work_mem=9MB"]);
+        Assert.Contains($"{Path.GetFileName(differential)} is damaged", printed.Error);
+        Assert.Contains("The last restored transaction is from", printed.Output);
+        Assert.Equal("1 2 3 9MB", await staging.SqlAsync("SELECT string_agg(id::text, ' ' ORDER BY id) || ' ' || current_setting('work_mem') FROM orders"));
+    });
+
+    [Fact]
     public Task Damaged_pages_late_WAL_and_the_end_of_backups_are_problems() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode a = cluster["a"];
