@@ -47,15 +47,21 @@ public sealed class BackupMonitor(
     private bool IsLeader => State is { IsStandbyCluster: false } state && state.Leader == configuration.Current.Name;
 
     /// <summary>Adds the primary's backup problems to a member's report. Called in every turn, and never waits.</summary>
-    internal MemberReport AddProblems(MemberReport report, CancellationToken cancellation)
+    /// <param name="report">The report.</param>
+    /// <param name="archives">Whether PostgreSQL archives. Otherwise, marks of waiting files are leftovers.</param>
+    /// <param name="cancellation">Ends the background work.</param>
+    internal MemberReport AddProblems(MemberReport report, bool archives, CancellationToken cancellation)
     {
-        if (!IsLeader)
+        if (IsLeader && archives)
         {
-            if (oldestWaiting.Last is not null) oldestWaiting.Reset();
-            return report;
+            oldestWaiting.Start(ArchiverPauseMs,
+                _ => Task.FromResult(new ArchiveStatus(configuration.Current.Postgresql!.DataDirectory).WaitingSince()), cancellation);
         }
-        oldestWaiting.Start(ArchiverPauseMs,
-            _ => Task.FromResult(new ArchiveStatus(configuration.Current.Postgresql!.DataDirectory).WaitingSince()), cancellation);
+        else if (oldestWaiting.Last is not null)
+        {
+            oldestWaiting.Reset();
+        }
+        if (!IsLeader) return report;
         bool archivingFails = report.Problems.Items.Any(static problem => problem.Code == ProblemCodes.Archiving);
         // The primary is already taking a missing backup. A failure of that backup is a problem of its own.
         IEnumerable<MemberProblem> recorded = BackupHealth.OfRecord(State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())

@@ -57,7 +57,8 @@ internal sealed partial class NodeDriver(
         if (applied.IsCurrent) Configure(applied.State, seen);
 
         NodeObservation world = look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now);
-        NodeOutput output = core.Step(world with { Report = backups.AddProblems(world.Report, voter.Ending) });
+        bool archives = (seen.Status ?? seen.Last)?.Archiver is not null;
+        NodeOutput output = core.Step(world with { Report = backups.AddProblems(world.Report, archives, voter.Ending) });
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
         status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
         if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
