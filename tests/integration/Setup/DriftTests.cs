@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Patroni.Raft.IntegrationTests.Backups;
 using Xunit;
 
@@ -6,6 +7,7 @@ namespace Patroni.Raft.IntegrationTests.Setup;
 /// <summary>The surroundings of a production cluster change while its connections stay open.</summary>
 public sealed class DriftTests
 {
+    private const string NoBackups = @"patroni_raft_no_backups\{.*\} 1";
     private const string Rules = "postgresql.pg_hba=[local all all peer, host replication replicator all scram-sha-256, host all {0} all scram-sha-256]";
 
     private static readonly string[] Codes =
@@ -17,7 +19,10 @@ public sealed class DriftTests
         (SetupNode primary, SetupNode standby) = (cluster["n1"], cluster["n2"]);
         string repository = Path.Combine(cluster.Root, "repository");
         string token = SetupCluster.TokenIn(await cluster.MustAsync(["init", "main", "--production", .. primary.Options]));
+        await Wait.UntilAsync("the missing backups", async () => Regex.IsMatch((await primary.GetAsync("/metrics")).Body, NoBackups));
+        await Wait.UntilAsync("the API to answer over TLS", async () => (await cluster.TryAsync("list", "-c", primary.File)).ExitCode == 0);
         await cluster.SetUpAsync(primary, "--repo", repository, "--force");
+        Assert.DoesNotMatch(NoBackups, (await primary.GetAsync("/metrics")).Body);
 
         // An empty mount point is what a machine without the mount has.
         Directory.Move(repository, repository + ".unmounted");
