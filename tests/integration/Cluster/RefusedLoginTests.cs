@@ -137,22 +137,35 @@ public sealed class RefusedLoginTests(SharedCluster shared)
         string epoch = await cluster.EpochAsync();
         string text = new NpgsqlConnectionStringBuilder(primary.ConnectionString()) { Host = cluster.Root, Pooling = false }.ConnectionString;
         List<NpgsqlConnection> open = [];
+        async Task FillAsync()
+        {
+            try
+            {
+                while (true)
+                {
+                    open.Add(new(text));
+                    await open[^1].OpenAsync();
+                }
+            }
+            catch (PostgresException full) when (full.SqlState == PostgresErrorCodes.TooManyConnections)
+            {
+                // Every connection is in use.
+            }
+        }
         try
         {
+            // The lease runs out once the agent is gone, so only the last connections are opened after that.
+            await FillAsync();
             primary.KillAgent();
             await Wait.UntilAsync("no connection to be left", async () =>
             {
-                var connection = new NpgsqlConnection(text);
-                open.Add(connection);
-                try
-                {
-                    await connection.OpenAsync();
-                    return false;
-                }
-                catch (PostgresException full) when (full.SqlState == PostgresErrorCodes.TooManyConnections)
-                {
-                    return true;
-                }
+                await FillAsync();
+                // The rehearsal of another agent holds a connection only for a moment.
+                await using var count = new NpgsqlCommand("""
+                    SELECT count(*) = current_setting('max_connections')::int FROM pg_stat_activity
+                    WHERE backend_type = 'client backend' AND application_name <> 'Patroni.Raft'
+                    """, open[0]);
+                return await count.ExecuteScalarAsync() is true;
             });
             primary.Start();
             await ToldAsync(primary, "SQLSTATE 53300");
