@@ -226,6 +226,11 @@ public static class Situations
     /// <summary>The remedies if no request for a failover can succeed.</summary>
     private static void AddLastResort(ClusterState state, ImmutableArray<string>.Builder reasons)
     {
+        if (state.Members.Values.All(static member => member is { Presence: MemberPresence.Alive, Report.SystemIdentifier: 0 }))
+        {
+            reasons.Add("no member has a usable data directory. If you emptied them all to begin again, run 'patroni-raft remove CLUSTER': the cluster "
+                + "then forgets its old data and bootstraps a new, empty database. Otherwise check the mounts, or restore a backup");
+        }
         Member[] running = [.. state.Members.Values.Where(static member => member is { Presence: MemberPresence.Alive, Report.SystemIdentifier: not 0 })];
         foreach (Member member in running.Where(member => state.IsNonVoter(member.Name)))
             reasons.Add($"to let {member.Name} become a candidate, set raft.voter to true there and reload its agent");
