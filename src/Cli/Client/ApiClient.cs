@@ -76,6 +76,7 @@ public sealed class ApiClient : IDisposable
     private static readonly TimeSpan ChangeTimeout = TimeSpan.FromMinutes(1);
 
     private readonly HttpClient http;
+    private readonly CtlSettings ctl;
     private readonly AuthenticationHeaderValue? credentials;
     private readonly List<Uri> nodes;
     private readonly string origin;
@@ -102,6 +103,7 @@ public sealed class ApiClient : IDisposable
     public ApiClient(IEnumerable<Uri> nodes, CtlSettings ctl, bool insecure, string origin)
     {
         this.nodes = [.. nodes];
+        this.ctl = ctl;
         this.origin = origin;
         credentials = ctl.Authentication is { } c ? new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"{c.Username}:{c.Password}"))) : null;
         var signing = new NodeSigning(request => KeyFor(request.RequestUri!.AbsolutePath), new SocketsHttpHandler
@@ -129,7 +131,9 @@ public sealed class ApiClient : IDisposable
                 if (asked.Count < nodes.Count)
                 {
                     var node = nodes[asked.Count];
-                    asked.Add((node, SendAsync(node, HttpMethod.Get, path, null, ReadTimeout, decided.Token)));
+                    // A slow node delays no other here, and the first request includes the TLS handshake.
+                    var limit = ctl.Secure(node).Scheme == Uri.UriSchemeHttps ? HandshakeTimeout : ReadTimeout;
+                    asked.Add((node, SendAsync(node, HttpMethod.Get, path, null, limit, decided.Token)));
                 }
 
                 var open = asked.Where((_, i) => !failures.ContainsKey(i)).ToList();

@@ -110,7 +110,7 @@ public sealed class ProductionInitTests
         await cluster.MustAsync("list", "-c", file);
         await cluster.MustAsync("events", "-c", file, "-d", $"http://{relay.Address}");
         await cluster.MustAsync("edit-config", "-c", file, "--force", "--set", "maximum_lag_on_failover=2000000");
-        relay.Latency = TimeSpan.FromSeconds(2.1);
+        relay.Latency = TimeSpan.FromSeconds(5.1);
         await cluster.MustAsync("show-config", "-c", file, "-d", $"https://{relay.Address}");
 
         Assert.Contains("GET /liveness", relay.Sent);

@@ -37,7 +37,7 @@ public sealed class ClientTlsTests : IDisposable
     {
         await File.WriteAllTextAsync(PathOf("ctl.yml"),
             $"scope: lab\nrestapi:\n  connect_address: 127.0.0.1:{host.Port}\n  certfile: {PathOf("server.crt")}\n{sections}");
-        var (code, _, error) = await FakeApi.RunOverTlsAsync([.. arguments, "-c", PathOf("ctl.yml")]);
+        var (code, _, error) = await FakeApi.RunAsync([.. arguments, "-c", PathOf("ctl.yml")]);
         return (code, error);
     }
 

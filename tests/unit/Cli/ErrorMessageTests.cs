@@ -17,7 +17,7 @@ public sealed class ErrorMessageTests : IAsyncLifetime
     public async Task Https_to_a_plain_port_recommends_http()
     {
         var address = new Uri(api.Url).Authority;
-        var (code, _, error) = await FakeApi.RunOverTlsAsync(["list", "-d", $"https://{address}"]);
+        var (code, _, error) = await FakeApi.RunAsync(["list", "-d", $"https://{address}"]);
         Assert.Equal(1, code);
         Assert.EndsWith($"  {address} speaks plain HTTP. Use http://, or set restapi.certfile on that node.\n", error);
     }

@@ -65,16 +65,6 @@ internal sealed class FakeApi : IAsyncDisposable
         return (code, output.ToString(), error.ToString());
     }
 
-    /// <summary>Retries after a timeout: on a busy machine, a TLS handshake can exceed the client's 5 s limit.</summary>
-    public static async Task<(int Code, string Output, string Error)> RunOverTlsAsync(string[] args)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            var result = await RunAsync(args);
-            if (attempt == 5 || !result.Error.Contains("did not respond in time", StringComparison.Ordinal)) return result;
-        }
-    }
-
     public async ValueTask DisposeAsync() => await app.DisposeAsync();
 
     private async Task AnswerAsync(HttpContext context)
