@@ -123,10 +123,13 @@ public sealed record StallTracker
         };
         if (cause == StallCause.None && known.Cause == StallCause.None) return known;
         bool goesOn = cause != StallCause.None && known.Cause != StallCause.None && NeedsOperator(cause) == NeedsOperator(known.Cause);
+        long stalledMs = goesOn ? known.StalledMs + Math.Min(world.NowMs - known.SeenMs, LongestGapMs) : 0;
+        // The agent first makes a shutdown fast, and fences only if that takes too long. Time in which it may do neither does not count.
+        bool isLeftAlone = cause == StallCause.ShuttingDown && StallLimits.WhyNothingIsDone(world) is not null;
         return known with
         {
             Cause = cause,
-            StalledMs = goesOn ? known.StalledMs + Math.Min(world.NowMs - known.SeenMs, LongestGapMs) : 0,
+            StalledMs = isLeftAlone ? Math.Min(stalledMs, StallLimits.ReportAfterMs) : stalledMs,
             SeenMs = world.NowMs,
         };
     }

@@ -124,6 +124,18 @@ public sealed class StallTests
     }
 
     [Fact]
+    public void Shutdown_that_was_left_alone_is_made_fast_before_it_is_fenced()
+    {
+        cluster.Accept(new PatchConfig("""{"primary_stall_timeout":0}""", 0));
+        Assert.NotNull(StallRules.Note(Run(60, static _ => Primary() with { IsShuttingDown = true })));
+
+        cluster.Accept(new PatchConfig("""{"primary_stall_timeout":3}""", 0));
+        NodeView view = Run(1, static _ => Primary() with { IsShuttingDown = true });
+
+        Assert.IsType<RequestFastShutdown>(Assert.Single(NodeDecisions.Decide(view).Effects));
+    }
+
+    [Fact]
     public void Agent_that_ends_does_not_wait_for_the_clean_stop_of_a_hung_primary()
     {
         NodeView view = Run(5, static _ => Primary(), PortAnswer.Silent).WithShutdownRequested(true);
