@@ -59,7 +59,9 @@ internal static class InformationVerbs
             var statuses = await Task.WhenAll(asked.Select(m => cluster.StatusAsync(m, stop)));
             foreach (var (member, status) in asked.Zip(statuses))
             {
-                terminal.Output.WriteLine($"{member.Name}: {Versions(status)}");
+                // Scripts read the line in patronictl's format.
+                var agent = terminal.IsInteractive && status?.Raft?.Version is { Length: > 0 } own ? $" (patroni-raft {own})" : "";
+                terminal.Output.WriteLine($"{member.Name}: {Versions(status)}{agent}");
             }
 
             return 0;
@@ -70,8 +72,7 @@ internal static class InformationVerbs
     private static string Versions(StatusResponse? status)
     {
         var postgres = status?.ServerVersion is { } number and > 0 ? " PostgreSQL " + PostgresVersion(number) : "";
-        var agent = status?.Raft?.Version is { Length: > 0 } own ? $" (patroni-raft {own})" : "";
-        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}{agent}";
+        return status is null ? "failed to get version: no response" : $"Patroni {status.Patroni?.Version}{postgres}";
     }
 
     private static Command Dsn(ClientOptionSet client, Terminal terminal)
