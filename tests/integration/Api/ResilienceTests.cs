@@ -55,6 +55,9 @@ public sealed class ResilienceTests(ApiCluster api, ITestOutputHelper output)
         foreach (TestNode node in stopped) node.SignalAgent(ProcessControl.SigStop);
         try
         {
+            // A signal takes effect later on a busy machine, and a request until then is answered as usual.
+            await Wait.UntilAsync("the loss of the quorum", async () =>
+                (await primary.GetAsync("/patroni")).Json?["raft"] is { } raft && string.IsNullOrEmpty((string?)raft["leader"]));
             var watch = Stopwatch.StartNew();
             Task<RawAnswer>[] changes =
             [
