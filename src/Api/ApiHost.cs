@@ -180,9 +180,9 @@ public sealed class ApiHost : IAsyncDisposable
         builder.WebHost.UseKestrelCore();
         builder.WebHost.UseKestrelHttpsConfiguration();
         // The last one that is registered is asked first.
-        builder.Services.AddSingleton<IConnectionListenerFactory>(services => new PacedListeners(
-            (IConnectionListenerFactory?)shared ?? new SocketTransportFactory(
-                services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>())));
+        // A shared port is not paced, because a new Raft connection would wait behind all clients in the kernel's queue.
+        builder.Services.AddSingleton(services => (IConnectionListenerFactory?)shared ?? new PacedListeners(new SocketTransportFactory(
+            services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>())));
         if (options.RequestQueueSize is { } queue) builder.Services.Configure<SocketTransportOptions>(transport => transport.Backlog = queue);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {

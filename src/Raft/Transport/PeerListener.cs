@@ -101,7 +101,7 @@ internal sealed partial class PeerListener : IAsyncDisposable
             try
             {
                 var client = await socket.AcceptAsync(stopping.Token);
-                if (Shared is null || !await Shared.TryHandAsync(client, stopping.Token))
+                if (Shared?.TryHand(client) is not true)
                 {
                     var caller = handshakes.Enter(client, client.RemoteEndPoint);
                     _ = Task.Run(() => HandleAsync(client, caller));

@@ -11,9 +11,6 @@ namespace Patroni.Raft.Raft.Transport;
 /// </summary>
 public sealed class SharedPort
 {
-    /// <summary>Further connections wait in the kernel, where they take no descriptor.</summary>
-    private const int MostWaiting = 16;
-
     private readonly PeerListener listener;
     private volatile Channel<Socket>? taken;
 
@@ -26,7 +23,7 @@ public sealed class SharedPort
     public static bool? IsNode(in ReadOnlySequence<byte> first) => HttpUpgrade.Begins(first);
 
     /// <summary>From now on all connections go to <see cref="AcceptAsync"/>.</summary>
-    public void Attach() => taken = Channel.CreateBounded<Socket>(MostWaiting);
+    public void Attach() => taken = Channel.CreateUnbounded<Socket>();
 
     /// <summary>The group serves its nodes again, and everybody else is refused.</summary>
     public void Detach()
@@ -58,18 +55,5 @@ public sealed class SharedPort
     /// <param name="connection">The connection, nothing of it consumed.</param>
     public Task ServeAsync(ConnectionContext connection) => listener.ServeAsync(connection);
 
-    /// <summary>Waits until the API has room for a connection. False if no API takes it.</summary>
-    internal async ValueTask<bool> TryHandAsync(Socket connection, CancellationToken cancellation)
-    {
-        if (taken is not { } present) return false;
-        try
-        {
-            await present.Writer.WriteAsync(connection, cancellation);
-            return true;
-        }
-        catch (Exception error) when (error is ChannelClosedException or OperationCanceledException)
-        {
-            return false;
-        }
-    }
+    internal bool TryHand(Socket connection) => taken is { } present && present.Writer.TryWrite(connection);
 }
