@@ -10,6 +10,12 @@ public sealed record RehearsalObservation(ImmutableArray<RehearsalFailure> Failu
     /// <summary>Nothing has failed.</summary>
     public static RehearsalObservation None { get; } = new([]);
 
+    /// <summary>
+    /// The checks that had no result in two rounds in a row, at most one for each code. Each has the code that a failure
+    /// would have, and a stable message. They have no effect on candidates.
+    /// </summary>
+    public ImmutableArray<RehearsalFailure> NotChecked { get; init; } = [];
+
     /// <summary>Whether all new logins fail, and no restart has been tried in vain since they last worked.</summary>
     public bool NeedsRestart { get; init; }
 
