@@ -1,3 +1,4 @@
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -7,17 +8,6 @@ public static class SecurityWarnings
 {
     /// <summary>The feature level from which members report the codes. Earlier versions would show them as a tag.</summary>
     public const int Level = 7;
-
-    /// <summary>The REST API accepts changes from other hosts without credentials of the operator's own.</summary>
-    public const string OpenApi = "security.open-api";
-
-    /// <summary>The Raft password is short or comes from a sample. One code for both, because every client can read it.</summary>
-    public const string WeakRaftPassword = "security.weak-raft-password";
-
-    /// <summary>A password change is not finished, so two passwords are valid.</summary>
-    public const string SecondPassword = "security.second-password";
-
-    private const int ShortestPassword = 16;
 
     // Includes those of the samples and manuals of earlier versions.
     private static readonly string[] Samples =
@@ -29,28 +19,16 @@ public static class SecurityWarnings
     /// <summary>The codes that apply to a node.</summary>
     public static IEnumerable<string> Of(NodeConfiguration node)
     {
-        if (IsOpen(node.RestApi)) yield return OpenApi;
-        if (IsWeak(node.Raft.Password) || IsWeak(node.Raft.SecondPassword)) yield return WeakRaftPassword;
+        if (IsOpen(node.RestApi)) yield return SecurityCodes.OpenApi;
+        if (IsWeak(node.Raft.Password) || IsWeak(node.Raft.SecondPassword)) yield return SecurityCodes.WeakRaftPassword;
         LocalPostgres? roles = node.Postgresql;
         if ((node.Raft.SecondPassword ?? node.RestApi.Authentication?.Second?.Password
             ?? roles?.Superuser.SecondPassword ?? roles?.Replication.SecondPassword ?? roles?.Rewind?.SecondPassword) is not null)
-            yield return SecondPassword;
+            yield return SecurityCodes.SecondPassword;
     }
 
-    /// <summary>The cause and the next step for a code.</summary>
-    public static string Message(string code) => code switch
-    {
-        OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
-            + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
-        WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
-            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/secrets.md)",
-        SecondPassword => "a second_password is set, so a password change is not finished; check the change with 'patroni-raft secrets', "
-            + "and then remove the old password (see docs/secrets.md)",
-        _ => "see the agent log of the member",
-    };
-
     /// <summary>The warnings of a node as lines for its log or a terminal.</summary>
-    public static IEnumerable<string> Lines(NodeConfiguration node) => Of(node).Select(static code => $"{Message(code)} [{code}]");
+    public static IEnumerable<string> Lines(NodeConfiguration node) => Of(node).Select(static code => $"{SecurityCodes.Message(code)} [{code}]");
 
     /// <summary>Refuses a sample's password for a new group. A member, and a node that joins, must use what the group has.</summary>
     public static IReadOnlyList<ConfigurationProblem> OfNewGroup(NodeConfiguration node) =>
@@ -59,7 +37,7 @@ public static class SecurityWarnings
                 + "make one with 'patroni-raft raft password' and set it on all nodes", ConfigurationProblemKind.OutOfRange)]
             : [];
 
-    private static bool IsWeak(string? password) => password is not null && (password.Length < ShortestPassword || IsSample(password));
+    private static bool IsWeak(string? password) => password is not null && (password.Length < SecurityCodes.ShortestPassword || IsSample(password));
 
     private static bool IsSample(string password) => Samples.Contains(password.Trim(), StringComparer.OrdinalIgnoreCase);
 

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Patroni.Raft.Agent.Setup;
 
 /// <summary>The result of one check of <c>join</c> or <c>doctor</c>.</summary>
@@ -9,6 +11,17 @@ public sealed record Finding(string Check, string Status, string Message, string
 {
     /// <summary>The values of <see cref="Status"/>.</summary>
     public const string Ok = "ok", Warning = "warning", Failed = "failed";
+
+    /// <summary>False if the check has no result, and otherwise absent. The status then only says whether that needs attention.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public bool? Checked { get; init; }
+
+    /// <summary>A check without a result.</summary>
+    public static Finding NotChecked(string check, string cause, string status = Warning) =>
+        new(check, status, $"not checked, because {cause}") { Checked = false };
+
+    /// <summary>The status for people. A check without a result is never shown as ok.</summary>
+    public string ShownStatus() => Status == Ok && Checked == false ? "unknown" : Status;
 
     /// <summary>An ok result, or one with the given status if there is a problem.</summary>
     public static Finding Of(string check, string success, string status, string? problem) =>

@@ -32,7 +32,7 @@ public static class NodeChecklist
 
     /// <summary>Checks that only the agent can start and stop PostgreSQL. Null stands for a systemd that cannot be queried.</summary>
     public static IEnumerable<Finding> OfUnits(ServerUnit[]? units) => units is null
-        ? [new("postgres-unit", Warning, "not checked, because systemctl fails for the agent's user")]
+        ? [NotChecked("postgres-unit", "systemctl fails for the agent's user")]
         : units.Select(static unit => new Finding("postgres-unit", unit is { IsInUse: true, IsShared: false } ? Failed : Warning, unit.IsShared
                 ? $"PostgreSQL runs inside {unit.Name}; make sure that this service does not start it, and run 'patroni-raft restart CLUSTER MEMBER'"
                 : $"{unit.Name} can stop PostgreSQL, or start a fenced primary; see 'Retire the old systemd unit' in docs/setup.md"))

@@ -82,7 +82,9 @@ public sealed record ScheduledSwitchoverInfo(string At = "", string? From = null
 public sealed record ClusterDetails(
     [Doc("Insecure settings of members, and a lack of fault tolerance; absent when there are none.")] IReadOnlyList<WarningInfo>? Warnings = null,
     [Doc("The running operation; absent when there is none.")] OperationInfo? Operation = null,
-    [Doc("The major upgrade that is committed and not finished; absent when there is none.")] UpgradeInfo? Upgrade = null);
+    [Doc("The major upgrade that is committed and not finished; absent when there is none.")] UpgradeInfo? Upgrade = null,
+    [Doc("Every condition that is a problem or not checked; absent when all are ok.")]
+    IReadOnlyList<ConditionInfo>? Conditions = null);
 
 /// <summary>A major upgrade that waits for <c>upgrade finish</c>.</summary>
 public sealed record UpgradeInfo(

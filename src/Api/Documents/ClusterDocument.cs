@@ -1,13 +1,13 @@
+using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Api.Json;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Effects;
 using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
@@ -29,26 +29,26 @@ internal static class ClusterDocument
     {
         ClusterState state = snapshot.State;
         Lsn leaderLsn = StateReadings.LeaderLsn(state);
-        WarningInfo[] ofCluster = FaultTolerance.WhyNone(state, snapshot.Raft.Peers) is { } tooFew
-            ? [new(FaultTolerance.Code, tooFew, [.. state.Peers.Values.Where(static peer => !peer.IsNonVoter).Select(static peer => peer.Name.Value)])]
-            : [];
-        var warnings = Omitted.IfEmpty(ofCluster.Concat(
-            from member in state.Members.Values
-            from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
-            group member.Name.Value by code into members
-            select new WarningInfo(members.Key, SecurityWarnings.Message(members.Key), [.. members])));
+        ImmutableArray<Condition> conditions = ProblemsDocument.Conditions(snapshot);
+        var warnings = Omitted.IfEmpty(
+            from condition in conditions
+            where condition.Source == ConditionSource.Setup
+            select new WarningInfo(condition.Code, condition.Message, [.. condition.Members.Select(static name => name.Value)]));
         OperationInfo? operation = state.Operation is { } running ? OperationDocument.Build(running, state, DateTimeOffset.UtcNow, withRequester) : null;
         UpgradeInfo? upgrade = state.Upgrade is { IsFinished: false } open
             ? new(open.From, open.To, open.IsRolledBack, $"{state.SystemIdentifier}", open.NextStep, open.KeptReserve?.Value)
             : null;
         return new(
-            Members: [.. state.Members.Values.Select(member => BuildMember(snapshot, member, leaderLsn))],
+            Members: [.. state.Members.Values.Select(member =>
+                BuildMember(snapshot, member, leaderLsn, ClusterConditions.ProblemsOf(conditions, member.Name)))],
             Pause: Omitted.IfFalse(state.Settings.Pause),
             ScheduledSwitchover: state.Handover is { ScheduledAtText: { } at } request
                 ? new(at, request.Leader?.Value, request.Candidate?.Value)
                 : null,
             Scope: snapshot.Scope,
-            Raft: warnings is null && operation is null && upgrade is null ? null : new(warnings, operation, upgrade));
+            Raft: conditions.IsEmpty && operation is null && upgrade is null
+                ? null
+                : new(warnings, operation, upgrade, Omitted.IfEmpty(conditions.Select(ConditionInfo.Of))));
     }
 
     /// <summary>Patroni writes a known lag before its position, and an unknown lag after its position.</summary>
@@ -78,7 +78,7 @@ internal static class ClusterDocument
         return settings.SynchronousMode == SynchronousMode.Quorum ? "quorum_standby" : "sync_standby";
     }
 
-    private static ClusterMember BuildMember(NodeSnapshot snapshot, Member member, Lsn leaderLsn)
+    private static ClusterMember BuildMember(NodeSnapshot snapshot, Member member, Lsn leaderLsn, ProblemList problems)
     {
         ClusterState state = snapshot.State;
         bool isOwn = member.Name == snapshot.Self && IsolatedView.Applies(snapshot);
@@ -94,14 +94,8 @@ internal static class ClusterDocument
             ReplayLsn = default,
             ActionProgress = "",
             Note = "",
-            Problems = default,
         };
-        ProblemList problems = isOwn ? ProblemsDocument.Of(snapshot) : ProblemList.In(report);
         NodeName? leader = IsolatedView.Leader(snapshot);
-        // Without a Raft leader no lease expires, and the lost quorum is the problem to show.
-        if (member.Name == leader && snapshot.LeaseAtMs > 0 && !IsolatedView.Applies(snapshot)
-            && Succession.Problem(state, snapshot.LastTurnMs - snapshot.LeaseAtMs) is { } overdue)
-            problems = ProblemList.Of([overdue, .. problems.Items]);
         string role = RoleOf(state, leader, member);
         // Of what is stopped, too: check_patroni reads it of every replica that it complains about, and fails without it.
         bool hasTimeline = report.Timeline.IsKnown && (silence is not null

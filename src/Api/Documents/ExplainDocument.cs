@@ -23,7 +23,8 @@ internal sealed class ExplainDocument(INode node)
     {
         ClusterState state = view.State;
         long? leaseAgeMs = LeaseAgeMs(view.Origin);
-        Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs);
+        Situation now = Situations.Of(state, state.Events, Voters(view), time.ToUnixTimeMilliseconds(), leaseAgeMs,
+            ProblemsDocument.Conditions(view.Snapshot));
         // The advice for a lost quorum would create a second primary here.
         if (view.Snapshot.Report.Problems.Items.FirstOrDefault(static one => one.Code == ProblemCodes.Superseded) is { } left)
             now = now with { Headline = $"{view.Snapshot.Self} has left its Raft group.", Reasons = [$"{left.Message}."], NextSteps = null };
@@ -51,7 +52,7 @@ internal sealed class ExplainDocument(INode node)
 
     private static SiteLossInfo InfoOf(ClusterState state, SiteVerdict verdict) => new(
         verdict.Site, verdict.Obstacle is null, verdict.HasMajority,
-        verdict.Obstacle is { } obstacle ? $"the loss of site {verdict.Site} would stop writes: {obstacle}"
+        verdict.Outage is { } outage ? outage
         : verdict.Leader == state.Leader ? $"after the loss of site {verdict.Site}, {verdict.Leader} would stay the leader"
         : $"after the loss of site {verdict.Site}, {verdict.Leader} would take over"
             + (state.Sync.Leader is null ? ", and the latest commits could be lost" : ""),

@@ -1,10 +1,12 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Api.Documents;
 
-/// <summary><c>raft.problems</c> of a node or a member.</summary>
+/// <summary>The conditions as this node sees them, and <c>raft.problems</c> of a node or a member.</summary>
 internal static class ProblemsDocument
 {
     /// <summary>An election of the Raft leader takes much less.</summary>
@@ -16,6 +18,23 @@ internal static class ProblemsDocument
     /// <summary>The problems of the node that is asked, including the one that it cannot report through the log.</summary>
     public static ProblemList Of(NodeSnapshot snapshot) =>
         ProblemList.Of([.. ProblemList.In(snapshot.Report).Items, snapshot.GroupSilentMs >= NoQuorumAfterMs && !snapshot.IsRemoved ? NoQuorum : null]);
+
+    /// <summary>The conditions of the cluster.</summary>
+    /// <param name="snapshot">The node.</param>
+    /// <param name="prefersOwn">Whether the node's latest report counts, also when the Raft log is able to record it.</param>
+    public static ImmutableArray<Condition> Conditions(NodeSnapshot snapshot, bool prefersOwn = false)
+    {
+        bool isIsolated = IsolatedView.Applies(snapshot);
+        bool usesOwn = prefersOwn || isIsolated || !snapshot.State.Members.ContainsKey(snapshot.Self);
+        return ClusterConditions.Of(snapshot.State, new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
+        {
+            Voters = snapshot.Raft.Peers,
+            // Without a Raft leader no lease expires, and the lost quorum is the problem to show.
+            LeaseAgeMs = snapshot.LeaseAtMs > 0 && !isIsolated ? snapshot.LastTurnMs - snapshot.LeaseAtMs : null,
+            Own = usesOwn ? (snapshot.Self, snapshot.Report with { Problems = Of(snapshot) }) : null,
+            IsOutdated = IsolatedView.AreOthersUnknown(snapshot),
+        });
+    }
 
     /// <summary>Null if there is no problem.</summary>
     public static IReadOnlyList<ProblemInfo>? Build(ProblemList problems) =>

@@ -1,7 +1,10 @@
+using System.Collections.Immutable;
 using Patroni.Raft.Agent.Addresses;
 using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Node;
+using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Narrative;
@@ -41,6 +44,7 @@ internal sealed class RaftMetrics
     private readonly Gauge operationFailed;
     private readonly Gauge upgradeUnfinished;
     private readonly Gauge problem;
+    private readonly Gauge condition;
     private readonly Gauge diskTrouble;
     private readonly Gauge diskFree;
     private readonly Gauge diskSize;
@@ -93,6 +97,9 @@ internal sealed class RaftMetrics
         upgradeUnfinished = make.CreateGauge("patroni_raft_upgrade_unfinished", "Value is 1 while a major upgrade waits for 'upgrade finish', 0 otherwise.");
         fenced = make.CreateGauge("patroni_raft_fenced", "Value is 1 if a manual fence keeps PostgreSQL stopped on this node, 0 otherwise.");
         problem = make.CreateGauge("patroni_raft_problem", "Value is 1 for each current problem of this node. The label is the problem code.", labelNames: ["code"]);
+        condition = make.CreateGauge("patroni_raft_condition",
+            "Value is 1 for each condition of this node or of the whole cluster that is a problem or not checked.",
+            labelNames: ["code", "status", "level"]);
         diskTrouble = make.CreateGauge(
             "patroni_raft_disk_trouble", "Value is 1 while a disk of this node is full, fails or hangs, 0 otherwise.");
         diskFree = make.CreateGauge("patroni_raft_disk_free_bytes", "Free space on a volume. The label is data or wal.", labelNames: ["volume"]);
@@ -196,6 +203,16 @@ internal sealed class RaftMetrics
         foreach (MemberProblem one in problems.Items) problem.WithLabels(one.Code).Set(1);
     }
 
+    private void SetConditions(NodeSnapshot snapshot)
+    {
+        ImmutableArray<Condition> all = ProblemsDocument.Conditions(snapshot, prefersOwn: true);
+        foreach (string[] labels in condition.GetAllLabelValues().ToArray()) condition.RemoveLabelled(labels);
+        // A leader whose lease is overdue may be unable to serve its own metrics.
+        IEnumerable<Condition> shown = all.Where(one =>
+            one.Members.IsEmpty || one.Members.Contains(snapshot.Self) || one.Code == ProblemCodes.LeaseOverdue);
+        foreach (ConditionInfo one in shown.Select(ConditionInfo.Of)) condition.WithLabels(one.Code, one.Status, one.Severity).Set(1);
+    }
+
     /// <summary>All of them in Prometheus' text format, with the figures of a snapshot.</summary>
     public byte[] Write(NodeSnapshot snapshot)
     {
@@ -226,6 +243,7 @@ internal sealed class RaftMetrics
             certificateTrouble.Set(snapshot.CertificateTrouble.Length > 0 ? 1 : 0);
             foreach ((string name, DateTimeOffset end) in Certificates?.Expiries ?? []) certificateExpiry.WithLabels(name).Set(end.ToUnixTimeSeconds());
             SetProblems(ProblemsDocument.Of(snapshot));
+            SetConditions(snapshot);
             SetVip(snapshot.Vip);
             SetOperation(snapshot.State);
             SetSites(snapshot.State);

@@ -71,13 +71,13 @@ internal static class InspectionEndpoints
         List<Finding> findings = [.. NodeChecklist.OfMachine(node.Configuration), await TlsChecklist.OfApiAsync(node.Configuration, cancellation)];
         if (node.Postgres is not { } settings) return (null, [.. findings]);
         findings.AddRange(NodeChecklist.OfUnits(await ServerUnit.FindAsync(settings.DataDir, settings.EffectiveConfigDir, cancellation)));
-        if (isReserve) return (null, [.. findings, new("postgres", Finding.Warning, "not checked, because the reserve of a major upgrade stays stopped")]);
+        if (isReserve) return (null, [.. findings, Finding.NotChecked("postgres", "the reserve of a major upgrade stays stopped")]);
         (ServerInventory? server, string? problem) = await ServerInventory.ReadAsync(settings, cancellation);
         if (server is null) return (null, [.. findings, new("postgres", Finding.Failed, $"the agent cannot query PostgreSQL: {problem}")]);
         string programs = Path.GetDirectoryName(settings.Binary("postgres")) ?? "";
         findings.AddRange(await Installation.ReadAsync(programs, cancellation) is { } installed
             ? InstallationChecks.Run(installed, server)
-            : [new("postgres-version", Finding.Warning, $"not checked, because postgres cannot be run in {programs}")]);
+            : [Finding.NotChecked("postgres-version", $"postgres cannot be run in {programs}")]);
         return (server, [.. findings, .. NodeChecklist.OfServer(server), await TlsChecklist.OfServerAsync(node.Configuration, settings, cancellation)]);
     }
 }

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Cli.Client;
 
@@ -47,9 +49,23 @@ public sealed record ClusterView(string Scope, string SystemIdentifier, Immutabl
     /// <summary>Whether no node that answers has contact with a majority of the Raft group, and that has lasted longer than an election.</summary>
     public bool HasNoQuorum { get; init; }
 
-    /// <summary>The security warnings, a line each with the members that it applies to.</summary>
-    public IEnumerable<string> Warnings => (Document.Raft?.Warnings ?? [])
-        .Select(static warning => $"{string.Join(", ", warning.Members)}: {warning.Message} [{warning.Code}]");
+    /// <summary>Every condition that is not ok. An agent before version 0.5.0 sends only problems and warnings.</summary>
+    public IEnumerable<Condition> Conditions => Document.Raft?.Conditions?.Select(static info => info.ToCondition()) ??
+    [
+        .. from member in All
+           from problem in Problems(member)
+           select new Condition(ConditionSource.Member, problem.Code, problem.Message, [new(member.Name)]),
+        .. from warning in Document.Raft?.Warnings ?? []
+           let members = warning.Members.Select(static name => new NodeName(name))
+           select new Condition(ConditionSource.Setup, warning.Code, warning.Message, [.. members]),
+    ];
+
+    /// <summary>One line for each condition.</summary>
+    public IEnumerable<string> ConditionLines => Conditions.Select(static condition => condition.Describe());
+
+    /// <summary>The conditions that a table of the members and their problems does not show.</summary>
+    public IEnumerable<Condition> OtherConditions => Conditions.Where(condition =>
+        !condition.IsMemberProblem || !Document.Members.Any(member => condition.Members.Contains(new(member.Name))));
 
     /// <summary>No automatic failover.</summary>
     public bool IsPaused => Document.Pause == true;

@@ -20,14 +20,15 @@ internal sealed class OperationClient(ClusterClient cluster)
     /// <summary>Whether every agent supports operations.</summary>
     public async Task<bool> AreAvailableAsync(CancellationToken cancellation) => await ListAsync(cancellation) is { Available: true };
 
-    /// <summary>Starts an operation, or only asks for its plan.</summary>
+    /// <summary>Starts an operation, or only asks for its plan, which then warns of every condition that is not ok.</summary>
     /// <exception cref="CliException">The cluster refuses it.</exception>
     public async Task<OperationPlanResponse> StartAsync<T>(
         ClusterView view, string kind, T parameters, JsonTypeInfo<T> json, bool isCheck, CancellationToken cancellation)
     {
         var request = new OperationRequest(kind, (SettingMap)SettingJson.Convert(JsonSerializer.SerializeToElement(parameters, json)), isCheck ? true : null);
         var answer = await cluster.Api.ChangeAsync(view.Leader is { } leader ? ClusterView.Api(leader) : null, HttpMethod.Post, "/operations", request, cancellation);
-        return answer.Status == 404 ? throw TooOld() : Read<OperationPlanResponse>(answer);
+        OperationPlanResponse plan = answer.Status == 404 ? throw TooOld() : Read<OperationPlanResponse>(answer);
+        return isCheck ? plan with { Warnings = [.. plan.Warnings, .. view.ConditionLines] } : plan;
     }
 
     /// <summary>Cancels an operation; without an id, the running one.</summary>

@@ -2,6 +2,8 @@ using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Conditions;
 using static Patroni.Raft.Agent.Setup.Finding;
 
 namespace Patroni.Raft.Cli.Doctor;
@@ -13,8 +15,14 @@ internal static class BackupChecklist
 
     public static async Task<Finding[]> RunAsync(ApiClient api, ClusterView view, bool isStandbyCluster, CancellationToken cancellation)
     {
+        Finding[] known =
+        [
+            .. from condition in view.Conditions
+               where condition.Status == ConditionStatus.Problem && BackupHealth.IsBackupCode(condition.Code)
+               select new Finding("backups", Warning, condition.Text),
+        ];
         if (await api.TryReadAsync<BackupsResponse>(api.Nodes[0], "/backups", cancellation) is not { } backups)
-            return [new("backups", Warning, "not checked, because the agent is older than version 0.4.0 or did not respond")];
+            return [NotChecked("backups", "the agent is older than version 0.4.0 or did not respond"), .. known];
         if (isStandbyCluster) return [new("backups", Ok, backups.Summary)];
         IEnumerable<Task<Finding>> archives = view.Members
             .Where(member => member.State is "running" or "streaming" && (backups.Enabled || member == view.Leader) && ClusterView.Api(member) is not null)
@@ -28,7 +36,7 @@ internal static class BackupChecklist
         return
         [
             new("backups", backups is { Enabled: true, Problems: [] } ? Ok : Warning, backups.Summary),
-            .. backups.Problems.Select(static problem => new Finding("backups", Warning, $"{problem.Message} [{problem.Code}]")),
+            .. backups.Problems.Select(static problem => new Finding("backups", Warning, $"{problem.Message} [{problem.Code}]")).Union(known),
             .. found,
         ];
     }

@@ -5,6 +5,7 @@ using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -34,8 +35,7 @@ internal static class ClusterChecklist
                 : serves ? null
                 : $"the state is '{member.State}', and the member does not replicate; run 'patroni-raft explain'";
             yield return Of("health", "PostgreSQL serves in its role", status, problem) with { Node = member.Name };
-            string? mismatch = ClusterView.Problems(member).FirstOrDefault(static problem => problem.Code == ProblemCodes.Collation)?.Describe();
-            yield return Of("collations", "the agent has found no collation with another version", Warning, mismatch) with { Node = member.Name };
+            yield return OfCollations(view, member) with { Node = member.Name };
         }
 
         IReadOnlyList<WarningInfo> warnings = view.Document.Raft?.Warnings ?? [];
@@ -68,16 +68,25 @@ internal static class ClusterChecklist
             : "use_pg_rewind is off in the dynamic configuration, so a diverged old primary cannot rejoin by itself");
     }
 
+    /// <summary>One finding for each condition that has no check of its own.</summary>
+    public static IEnumerable<Finding> OfOtherConditions(ClusterView view) =>
+        from condition in view.OtherConditions
+        let isChecked = condition.Status == ConditionStatus.Problem
+        where condition.Source == ConditionSource.Member && (isChecked || condition.Code != ProblemCodes.Collation)
+        select new Finding(isChecked ? "health" : "rehearsals", Warning, condition.Text, condition.Members[0].Value)
+        { Checked = isChecked ? null : false };
+
     /// <summary>Judges the leader's <c>pg_stat_replication</c> and <c>synchronous_commit</c>. The status is null if the leader does not answer.</summary>
     public static Finding OfDataLoss(DynamicConfiguration settings, StatusResponse? leader)
     {
         if (settings.SynchronousMode != SynchronousMode.Off && leader?.Role == "standby_leader")
             return new("data-loss", Ok, "a standby cluster accepts no commits; synchronous replication starts with its promotion");
+        if (settings.SynchronousMode != SynchronousMode.Off && leader is null)
+            return NotChecked("data-loss", "no leader responds; run 'patroni-raft explain'");
         SyncProgressInfo sync = leader?.Raft?.Sync ?? new();
         int confirming = Math.Min(sync.Confirmed, leader?.Replication?.Count(static row => row is { State: "streaming", SyncState: "sync" or "quorum" }) ?? 0);
         return Of("data-loss", "a synchronous standby confirms commits", Warning,
             settings.SynchronousMode == SynchronousMode.Off ? "replication is asynchronous, so a failover can lose commits; see docs/synchronous.md"
-            : leader is null ? "not checked, because no leader responds; run 'patroni-raft explain'"
             : confirming < settings.SynchronousNodeCount
                 ? $"only {confirming} of {settings.SynchronousNodeCount} required synchronous standbys confirm commits; "
                     + "'patroni-raft list' shows the state and the tags of the replicas"
@@ -92,19 +101,31 @@ internal static class ClusterChecklist
     {
         (string Name, string[] Hosts)[] voters = await Task.WhenAll(nodes.Where(static node => node.Voter)
             .Select(async node => (node.Name, await ResolveAsync(node.RaftAddress[..node.RaftAddress.LastIndexOf(':')], cancellation))));
-        IGrouping<string, string>? crowded = (from voter in voters from host in voter.Hosts.Distinct() group voter.Name by host)
-            .FirstOrDefault(static host => host.Count() > 1);
         return Of("placement", "each voter has its own address", Warning,
-            crowded is null ? null : $"{string.Join(", ", crowded)} share the host {crowded.Key}, and would fail together; give each voter its own machine");
+            FaultTolerance.SharedHost(from voter in voters from host in voter.Hosts.Distinct() select (voter.Name, host))?.Describe());
     }
 
     /// <summary>One finding for each site. A cluster in one site has none.</summary>
     public static IEnumerable<Finding> OfSites(ExplainResponse? explained)
     {
-        foreach (SiteLossInfo site in explained?.Sites ?? []) yield return new("site-loss", site.Survives ? Ok : Warning, site.Message);
+        foreach (SiteLossInfo site in explained?.Sites ?? [])
+            yield return Of("site-loss", site.Message, Warning, site.Survives ? null : $"{site.Message} [{ProblemCodes.SiteLoss}]");
         if (explained?.WithoutSite is { } unplaced)
             yield return new("site-loss", Warning, $"the answers assume that {string.Join(", ", unplaced)} would survive; set 'site' there");
         if (explained?.SiteReturn is { } wait) yield return new("preferred-site", Warning, wait);
+    }
+
+    private static Finding OfCollations(ClusterView view, ClusterMember member)
+    {
+        const string Check = "collations";
+        return view.Conditions.FirstOrDefault(one => one.Code == ProblemCodes.Collation && one.Members.Contains(new(member.Name))) switch
+        {
+            { Status: ConditionStatus.NotChecked } unread => new(Check, Warning, unread.Text) { Checked = false },
+            { } mismatch => new(Check, Warning, mismatch.Text),
+            _ when member.State is "running" or "streaming" or "in archive recovery" =>
+                new(Check, Ok, "the agent has found no collation with another version"),
+            _ => NotChecked(Check, "PostgreSQL is not known to run", Ok),
+        };
     }
 
     private static async Task<string[]> ResolveAsync(string host, CancellationToken cancellation)

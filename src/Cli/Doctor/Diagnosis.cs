@@ -36,7 +36,7 @@ internal sealed record Diagnosis(IReadOnlyList<Finding> Findings, IReadOnlyList<
                 [.. ClusterChecklist.Run(view, members, settings, explained?.Problem, inspected),
                     ClusterChecklist.OfDataLoss(settings, await client.Cluster.StatusAsync(view.Leader, cancellation)),
                     await ClusterChecklist.OfPlacementAsync(members, cancellation), .. ClusterChecklist.OfSites(explained),
-                    .. inspected, .. await differences, .. await backups],
+                    .. ClusterChecklist.OfOtherConditions(view), .. inspected, .. await differences, .. await backups],
                 members);
         }
         catch (CliException error)

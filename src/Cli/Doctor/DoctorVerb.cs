@@ -31,7 +31,7 @@ internal static class DoctorVerb
             using SupportBundle? archive = parsed.GetResult(bundle) is null ? null : new(parsed.GetValue(bundle));
             Diagnosis diagnosis = await Diagnosis.TakeAsync(cluster, stop);
             int Count(string status) =>
-                diagnosis.Findings.Where(finding => finding.Status == status).DistinctBy(static finding => finding with { Node = null }).Count();
+                diagnosis.Findings.Where(finding => finding.ShownStatus() == status).DistinctBy(static finding => finding with { Node = null }).Count();
 
             if (parsed.GetValue(format) == "json") terminal.Output.WriteLine(SettingJson.Write(ApiJson.ToTree(diagnosis.Findings)));
             else

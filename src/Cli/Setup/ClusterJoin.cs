@@ -62,7 +62,13 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         terminal.Output.WriteLine($"{node.Name} is running as {(node.IsWitness ? "witness" : status.Role)} of the cluster {node.Scope}.");
         using SignedClient client = SignedClient.Of(node);
         await FailoverSettings.ReportAsync(client, node.Name.Value, terminal, cancellation);
-        foreach (string warning in (await client.Cluster.ReadAsync(cancellation)).Warnings) terminal.Error.WriteLine("Warning: " + warning);
+        await ReportConditionsAsync(client.Cluster, terminal, cancellation);
+    }
+
+    /// <summary>Prints what is not ok in the cluster that the node has joined.</summary>
+    internal static async Task ReportConditionsAsync(ClusterClient cluster, Terminal terminal, CancellationToken cancellation)
+    {
+        foreach (string line in (await cluster.ReadAsync(cancellation)).ConditionLines) terminal.Error.WriteLine("Warning: " + line);
     }
 
     private async Task PrepareAsync(string file, JoinToken token, MachineChecks checks, CancellationToken cancellation)

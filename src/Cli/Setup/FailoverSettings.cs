@@ -25,7 +25,7 @@ internal static class FailoverSettings
         if (leader is null || standbys.Length == 0) return [];
         var read = await Task.WhenAll(standbys.Prepend(leader).Select(member => ReadAsync(api, member, cancellation)));
         IEnumerable<Finding> Compare(InstanceInventory? inventory, string failure) => read[0].Inventory is not { } expected || inventory is null
-            ? [new(Check, Finding.Warning, $"not compared: {(inventory is null ? failure : read[0].Failure)}")]
+            ? [new(Check, Finding.Warning, $"not compared: {(inventory is null ? failure : read[0].Failure)}") { Checked = false }]
             : InventoryComparison.Differences(expected, inventory).Select(line => new Finding(Check, Finding.Warning, $"compared with {leader.Name}, {line}"))
                 .DefaultIfEmpty(new(Check, Finding.Ok, "a failover would change no setting"));
         return [.. read[1..].SelectMany((own, index) => Compare(own.Inventory, own.Failure).Select(found => found with { Node = standbys[index].Name }))];

@@ -70,6 +70,6 @@ internal static class MemberChecks
     public static IEnumerable<string> Lines(IEnumerable<Finding> findings) => findings
         .GroupBy(static finding => finding with { Node = null }, static finding => finding.Node)
         .OrderBy(static same => Array.IndexOf([Ok, Warning, Failed], same.Key.Status))
-        .Select(static same => $"{same.Key.Status,-8} {same.Key.Check,-24} "
+        .Select(static same => $"{same.Key.ShownStatus(),-8} {same.Key.Check,-24} "
             + (string.Join(", ", same.OfType<string>().Distinct()) is { Length: > 0 } nodes ? $"{nodes}: " : "") + same.Key.Message);
 }

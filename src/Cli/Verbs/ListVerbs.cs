@@ -61,7 +61,8 @@ internal static class ListVerbs
                     ClusterClient.CheckName(wanted, view);
                 }
 
-                foreach (var warning in view.Warnings.Where(warned.Add)) terminal.Error.WriteLine("Warning: " + warning);
+                foreach (var warning in view.OtherConditions.Select(static condition => condition.Describe()).Where(warned.Add))
+                    terminal.Error.WriteLine("Warning: " + warning);
                 return (timestamp(parsed) ? DateTime.Now.ToString("yyyy-MM-dd HH:mm:ss\n", CultureInfo.InvariantCulture) : "")
                     + MemberTable.Render(view, terminal, format(parsed), extended(parsed), site(parsed));
             }

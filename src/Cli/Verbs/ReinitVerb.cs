@@ -42,7 +42,7 @@ internal static class ReinitVerb
                     {
                         OperationDisplay.Plan(new([$"Stop PostgreSQL on {member}, delete its data, and clone it again"],
                             [$"operation {other.Id} ({other.Kind}) has not ended, so the agent of {member} takes the request directly, "
-                                + "and forgets it at its next restart"]), terminal);
+                                + "and forgets it at its next restart", .. view.ConditionLines]), terminal);
                         continue;
                     }
 

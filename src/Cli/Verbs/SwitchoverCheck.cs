@@ -27,10 +27,7 @@ internal static class SwitchoverCheck
         List<string> notes = [.. unfit, .. status is not null ? Work(name, status.Raft ?? new()) : [$"{name} did not report its status"]];
         if (view.Document.ScheduledSwitchover is { } planned) notes.Add($"a switchover is scheduled for {ApiTime.Text(planned.At)}");
         notes.AddRange(CollationWarnings(view, fit.Select(static one => one.Name)));
-        notes.AddRange(from member in view.Members
-                       from problem in ClusterView.Problems(member)
-                       where RehearsalRules.Codes.Contains(problem.Code)
-                       select $"{member.Name} reports: {problem.Describe()}");
+        notes.AddRange(view.ConditionLines);
         var slots = await SlotSurvey.TakeAsync(cluster, view, cancellation);
         notes.AddRange(SlotSurvey.LostFeeds(slots, name, fit.Count > 0 ? fit.ConvertAll(static one => one.Name) : []));
         if (status is not null && ClusterView.Api(leader) is { } primary)

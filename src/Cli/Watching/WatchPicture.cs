@@ -160,6 +160,11 @@ internal sealed class WatchPicture(WindowSize size, bool colors)
             }
         }
 
+        foreach (var condition in sight.View.OtherConditions)
+        {
+            foreach (var line in ScreenText.Wrap("", condition.Describe(), width)) yield return Painted(line, Paint.Notice);
+        }
+
         // It has no data, and so it is no member; its vote counts all the same.
         foreach (var witness in sight.State.Peers.Values.Where(peer => peer.Kind == PeerKind.Witness && sight.Answers(peer.Name.Value) == false))
         {

@@ -35,10 +35,13 @@ public sealed class CollationScanner
     private Dictionary<string, Visit> visits = [];
     private long round, firstRound = 1;
 
-    private sealed record Visit(long Round, CollationVersion[] Used);
+    private sealed record Visit(long Round, CollationVersion[] Used, int Failures = 0);
 
     /// <summary>Whether every database has had its turn since the last <see cref="Restart"/>.</summary>
     public bool IsComplete { get; private set; }
+
+    /// <summary>Whether a visit has failed once. Only a second visit tells a lasting obstacle from a passing one.</summary>
+    public bool HasNewFailure => visits.Values.Any(visit => visit.Failures == 1 && visit.Round == round);
 
     /// <summary>Visits all databases again. The result of each database stays until its next visit.</summary>
     public void Restart() => (firstRound, IsComplete) = (round + 1, false);
@@ -54,7 +57,9 @@ public sealed class CollationScanner
         {
             await Task.Delay(VisitPause, cancellation);
             List<string[]>? used = await QueryAsync(settings with { Database = name }, UsedSql, cancellation);
-            visits[name] = new(round, used is null ? visits[name].Used : [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]))]);
+            visits[name] = used is null
+                ? visits[name] with { Round = round, Failures = visits[name].Failures + 1 }
+                : new(round, [.. used.Select(row => new CollationVersion(name, row[0], row[1], row[2]))]);
         }
         IEnumerable<CollationVersion> all = databases.SelectMany(row => visits[row[0]].Used.Prepend(new(row[0], "default", row[1], row[2])));
         return new([.. all.Where(static one => one.Recorded.Length > 0 && one.Recorded != one.Actual)], libc switch
@@ -62,7 +67,8 @@ public sealed class CollationScanner
             [] => null,
             [[{ Length: > 0 } version]] => version,
             _ => await ReadHostLibcAsync(cancellation),
-        });
+        })
+        { UnreadDatabases = [.. visits.Where(static visit => visit.Value.Failures > 1).Select(static visit => visit.Key)] };
     }
 
     /// <summary>A refresh or a new index changes the result without a restart, so the oldest visits are repeated.</summary>
@@ -71,7 +77,8 @@ public sealed class CollationScanner
         string[] byAge = [.. databases.OrderBy(name => visits[name].Round)];
         string[] unvisited = [.. byAge.Where(name => visits[name].Round < firstRound)];
         IsComplete = unvisited.Length <= FirstVisits;
-        return [.. unvisited.Take(FirstVisits).Union(byAge.Take(1)).Union(byAge.Where(name => visits[name].Used.Length > 0).Take(RepeatedVisits))];
+        return [.. unvisited.Take(FirstVisits).Union(byAge.Take(1)).Union(byAge.Where(name => visits[name].Used.Length > 0).Take(RepeatedVisits))
+            .Union(byAge.Where(name => visits[name].Failures > 0).Take(RepeatedVisits))];
     }
 
     // A session in a template delays CREATE DATABASE. A login that waits for a locked catalog would outlive its timeout.

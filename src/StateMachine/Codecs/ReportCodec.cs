@@ -6,12 +6,14 @@ namespace Patroni.Raft.StateMachine.Codecs;
 internal static class ReportCodec
 {
     /// <summary>Feature level 7 knows only the first flag, and reads the byte as a Boolean value.</summary>
-    private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, HasLibc = 8, HasOwnCertificate = 16, RequiresTls = 32, AllFlags = 63;
+    private const int HasFlushed = 1, PreparesStop = 2, UsesArchive = 4, HasLibc = 8, HasOwnCertificate = 16, RequiresTls = 32,
+        HasNotChecked = 64, AllFlags = 127;
 
     /// <summary>Whether the report has a field of feature level 7 or later. Other reports keep the form that earlier versions read.</summary>
     public static bool IsExtended(MemberReport report) =>
         report.Flushed is not null || report.IsReverted || report.CannotReachLeader || report.CannotReachRemote || !report.Problems.IsEmpty
-        || report.PreparesStop || report.UsesArchive || report.LibcVersion is not null || report.HasOwnCertificate || report.RequiresTls;
+        || report.PreparesStop || report.UsesArchive || report.LibcVersion is not null || report.HasOwnCertificate || report.RequiresTls
+        || !report.NotChecked.IsEmpty;
 
     public static void Write(WireWriter w, MemberReport r)
     {
@@ -38,12 +40,14 @@ internal static class ReportCodec
         w.Text(r.DiskTrouble);
         w.Bool(r.WatchdogFailed);
         if (!IsExtended(r)) return;
-        w.List(r.Problems.Items, static (w, problem) => w.Text(problem.Code).Text(problem.Message));
+        WriteProblems(w, r.Problems);
         w.Bool(r.IsReverted);
         w.Bool(r.CannotReachLeader);
         w.Bool(r.CannotReachRemote);
         w.Byte((byte)((r.Flushed is null ? 0 : HasFlushed) | (r.PreparesStop ? PreparesStop : 0) | (r.UsesArchive ? UsesArchive : 0)
-            | (r.LibcVersion is null ? 0 : HasLibc) | (r.HasOwnCertificate ? HasOwnCertificate : 0) | (r.RequiresTls ? RequiresTls : 0)));
+            | (r.LibcVersion is null ? 0 : HasLibc) | (r.HasOwnCertificate ? HasOwnCertificate : 0) | (r.RequiresTls ? RequiresTls : 0)
+            | (r.NotChecked.IsEmpty ? 0 : HasNotChecked)));
+        if (!r.NotChecked.IsEmpty) WriteProblems(w, r.NotChecked);
         if (r.LibcVersion is { } libc) w.Text(libc);
         if (r.Flushed is not { } flushed) return;
         w.UInt32(flushed.Timeline.Value);
@@ -80,7 +84,7 @@ internal static class ReportCodec
     {
         MemberReport report = Read(ref r) with
         {
-            Problems = new(r.List(8, static (ref r) => new MemberProblem(r.Text(), r.Text()))),
+            Problems = ReadProblems(ref r),
             IsReverted = r.Bool(),
             CannotReachLeader = r.Bool(),
             CannotReachRemote = r.Bool(),
@@ -93,9 +97,18 @@ internal static class ReportCodec
             UsesArchive = (flags & UsesArchive) != 0,
             HasOwnCertificate = (flags & HasOwnCertificate) != 0,
             RequiresTls = (flags & RequiresTls) != 0,
+            NotChecked = (flags & HasNotChecked) != 0 ? ReadProblems(ref r) : default,
             LibcVersion = (flags & HasLibc) != 0 ? r.Text() : null,
             Flushed = (flags & HasFlushed) != 0 ? new(new(r.UInt32()), new(r.UInt64())) : null,
         };
+        if ((flags & HasNotChecked) != 0 && report.NotChecked.IsEmpty)
+            throw new UndecodableException("A report lacks the checks that its flags announce.");
         return IsExtended(report) ? report : throw new UndecodableException("A report lacks the fields that its kind announces.");
     }
+
+    private static void WriteProblems(WireWriter w, ProblemList problems) =>
+        w.List(problems.Items, static (w, problem) => w.Text(problem.Code).Text(problem.Message));
+
+    private static ProblemList ReadProblems(ref WireReader r) =>
+        new(r.List(8, static (ref r) => new MemberProblem(r.Text(), r.Text())));
 }

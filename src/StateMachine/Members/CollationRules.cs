@@ -10,7 +10,11 @@ public sealed record CollationVersion(string Database, string Name, string Recor
 /// <summary>The result of a member's collation check.</summary>
 /// <param name="Mismatches">The collations whose two versions differ.</param>
 /// <param name="LibcVersion">See <see cref="MemberReport.LibcVersion"/>.</param>
-public sealed record CollationFacts(ImmutableArray<CollationVersion> Mismatches, string? LibcVersion);
+public sealed record CollationFacts(ImmutableArray<CollationVersion> Mismatches, string? LibcVersion)
+{
+    /// <summary>The databases that the agent could not query at two visits in a row.</summary>
+    public ImmutableArray<string> UnreadDatabases { get; init; } = [];
+}
 
 /// <summary>
 /// Judges members whose libraries may sort text differently than the indexes expect. Another version does not prove
@@ -39,6 +43,15 @@ public static class CollationRules
             : DifferenceToLeader(state, self, facts.LibcVersion);
         return difference is null ? null
             : new(ProblemCodes.Collation, $"{difference}, so indexes on text can give wrong results on this member; {Guide}");
+    }
+
+    /// <summary>Why the check is incomplete. Empty if it is complete.</summary>
+    internal static MemberProblem[] NotChecked(CollationFacts? facts)
+    {
+        if (facts is not { UnreadDatabases: [var first, ..] unread }) return [];
+        string others = unread.Length > 1 ? $" and {unread.Length - 1} more" : "";
+        return [new(ProblemCodes.Collation, $"the agent cannot read the collations of the database {first}{others}; "
+            + "make sure that pg_hba admits the superuser from this host to every database")];
     }
 
     /// <summary>The value of <see cref="MemberReport.LibcVersion"/>.</summary>

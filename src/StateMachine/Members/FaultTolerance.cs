@@ -24,4 +24,19 @@ public static class FaultTolerance
             _ => null,
         };
     }
+
+    /// <summary>The problem of voters with the same host address, or null. Loopback addresses mean a test cluster.</summary>
+    public static MemberProblem? SharedHost(ClusterState state) => SharedHost(
+        from peer in state.Peers.Values
+        let host = peer.RaftAddress[..Math.Max(0, peer.RaftAddress.LastIndexOf(':'))]
+        where !peer.IsNonVoter && host is not ("" or "localhost" or "[::1]") && !host.StartsWith("127.", StringComparison.Ordinal)
+        select (peer.Name.Value, host));
+
+    /// <summary>The problem of the first address that several voters have, or null.</summary>
+    public static MemberProblem? SharedHost(IEnumerable<(string Voter, string Host)> addresses) => addresses
+        .GroupBy(static address => address.Host, static address => address.Voter)
+        .Where(static voters => voters.Count() > 1)
+        .Select(static voters => new MemberProblem(ProblemCodes.SharedHost, $"{string.Join(", ", voters)} share the host "
+            + $"{voters.Key}, and would fail together; give each voter its own machine"))
+        .FirstOrDefault();
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Apply;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
@@ -15,8 +16,10 @@ public static class Situations
     /// <param name="voters">The Raft group; empty when nobody could tell.</param>
     /// <param name="unixNowMs">Wall clock of whoever asks, Unix milliseconds.</param>
     /// <param name="leaseAgeMs">Milliseconds since a node applied the last renewal; null when no node told it.</param>
+    /// <param name="conditions">The conditions as a node sees them; null for those that follow from the state alone.</param>
     public static Situation Of(
-        ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<VoterHealth> voters, long unixNowMs, long? leaseAgeMs = null)
+        ClusterState state, ImmutableArray<EventRecord> events, ImmutableArray<VoterHealth> voters, long unixNowMs, long? leaseAgeMs = null,
+        ImmutableArray<Condition>? conditions = null)
     {
         var reasons = ImmutableArray.CreateBuilder<string>();
         if (NoQuorum(state, voters, reasons) is { } headline) return new(SituationKind.NoQuorum, headline, reasons.ToImmutable());
@@ -36,8 +39,8 @@ public static class Situations
         else if (state is { Vacancy: not null, Upgrade: { IsRolledBack: true, IsFinished: false } undone })
             reasons.Add($"the upgrade was rolled back, and only {undone.Reserve} and its clones have the data of PostgreSQL {undone.From}");
         else if (state is { Operation: null, Upgrade.IsFinished: false }) reasons.Add(state.Upgrade.NextStep);
-        if (state.Leadership is not Led)
-            foreach (Member member in state.Members.Values) AddProblems(member, reasons);
+        conditions ??= ClusterConditions.Of(state, new(unixNowMs));
+        reasons.AddRange(conditions.Value.Select(static condition => condition.Describe()));
         ImmutableArray<NextStep> steps = NextSteps.Of(state);
         reasons.AddRange(steps.Select(static step => step.Describe()));
         // A member that has declined may decline again, for a reason that consent does not remove.
@@ -75,7 +78,6 @@ public static class Situations
     private static (SituationKind, string) WhenOverdue(
         ClusterState state, Led led, ImmutableArray<EventRecord> events, ExpectedFailover failover, long ageMs, ImmutableArray<string>.Builder reasons)
     {
-        AddProblems(state.Members.GetValueOrDefault(led.Lease.Holder), reasons);
         AddRequest(state, events, led, reasons);
         AddReplicas(state, led, isLeaderLost: true, reasons);
         return (SituationKind.Led, $"{led.Lease.Holder} has not renewed its lease for {ageMs / 1000} s; {Succession.Describe(state, failover)}");
@@ -113,7 +115,7 @@ public static class Situations
     private static void AddReplicas(ClusterState state, Led led, bool isLeaderLost, ImmutableArray<string>.Builder reasons)
     {
         MemberProblem? problem = Takeover.Problem(state);
-        if (problem is not null) reasons.Add($"automatic failover is not possible [{problem.Code}]");
+        if (problem is not null) reasons.Add("automatic failover is not possible");
         foreach (Member member in state.Members.Values)
         {
             if (member.Name == led.Lease.Holder) continue;
@@ -121,14 +123,7 @@ public static class Situations
             reasons.Add(Succession.ObstacleOf(state, member, isLeaderLost) is { } obstacle
                 ? $"{member.Name} cannot take over: {obstacle.Reason}"
                 : $"{member.Name} can take over{(problem is null ? "" : " only on request")}");
-            AddProblems(member, reasons);
         }
-    }
-
-    private static void AddProblems(Member? member, ImmutableArray<string>.Builder reasons)
-    {
-        if (member is not { Presence: MemberPresence.Alive }) return;
-        foreach (MemberProblem problem in ProblemList.In(member.Report).Items) reasons.Add($"{member.Name} reports: {problem.Describe()}");
     }
 
     private static void AddHolder(ClusterState state, Led led, ImmutableArray<string>.Builder reasons)
@@ -143,7 +138,6 @@ public static class Situations
                 $"the PostgreSQL state on {holder.Name} is '{EventSentences.Words(holder.Report.State.ToString())}'. The agent keeps the lease and restarts "
                     + $"PostgreSQL. A failover follows if the start fails or takes longer than primary_start_timeout ({limit})");
         }
-        AddProblems(holder, reasons);
     }
 
     private static void AddRequest(ClusterState state, ImmutableArray<EventRecord> events, Led led, ImmutableArray<string>.Builder reasons)

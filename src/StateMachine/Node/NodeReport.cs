@@ -1,4 +1,5 @@
 using Patroni.Raft.StateMachine.Archiving;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.DataSafety;
 using Patroni.Raft.StateMachine.Lease;
 using Patroni.Raft.StateMachine.Members;
@@ -60,6 +61,7 @@ internal static class NodeReport
             ReplicationState = known.Replication.Replay.Reason is null ? ReplicationOf(world, server) : "",
             Note = urgent.IsEmpty ? Both(lasting.FirstMessage, slots.Message) : urgent.FirstMessage,
             Problems = ProblemList.Of([.. urgent.Items, .. lasting.Items, slots]),
+            NotChecked = NotChecked(world),
             DiskTrouble = known.Disks.Reason,
             // A node without either declines elections: whoever hands leadership over must know that before the primary stops.
             WatchdogFailed = world.Report.WatchdogFailed || FencingDecisions.WhyUnguarded(world) is not null,
@@ -72,6 +74,16 @@ internal static class NodeReport
             FeatureLevel = FeatureLevels.SupportedFeatureLevel,
         };
     }
+
+    /// <summary>Several checks can have the same cause, so equal messages are kept.</summary>
+    private static ProblemList NotChecked(NodeObservation world) =>
+        world.State.FeatureLevel < ClusterConditions.NotCheckedLevel ? default : new(
+        [
+            .. world.Report.NotChecked.Items,
+            .. CollationRules.NotChecked(world.Postgres.Collations),
+            .. world.Postgres.Rehearsals.NotChecked.DistinctBy(static check => check.Code)
+                .Select(static check => new MemberProblem(check.Code, check.Message)),
+        ]);
 
     private static ProblemList Urgent(NodeObservation world, ServerView server, NodeMemory known) => ProblemList.Of(
     [

@@ -11,7 +11,11 @@ namespace Patroni.Raft.StateMachine.Sites;
 /// <param name="HasMajority">Whether the other voters are a Raft majority.</param>
 /// <param name="Leader">The leader after the loss: the present one, or the member that would be elected. Null if there is none.</param>
 /// <param name="Obstacle">Why clients could not commit, and the next step. Null if the cluster survives the loss.</param>
-public sealed record SiteVerdict(string Site, bool HasMajority, NodeName? Leader, string? Obstacle);
+public sealed record SiteVerdict(string Site, bool HasMajority, NodeName? Leader, string? Obstacle)
+{
+    /// <summary>The obstacle as a sentence, or null.</summary>
+    public string? Outage => Obstacle is null ? null : $"the loss of site {Site} would stop writes: {Obstacle}";
+}
 
 /// <summary>Answers for each site whether clients can commit after its loss. A node without a site is taken to be in none of them.</summary>
 public static class SiteSurvival

@@ -177,6 +177,9 @@ public sealed record MemberReport
     /// <summary>Whether the member refuses connections without TLS. Never set below feature level 9.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool RequiresTls { get; init; }
+    /// <summary>The checks that have no result, each with its cause. Never set below feature level 9.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ProblemList NotChecked { get; init; }
 }
 
 /// <summary>How a data directory came to hold what it holds.</summary>

@@ -8,6 +8,10 @@ namespace Patroni.Raft.StateMachine.State;
 /// <param name="Message">The cause and the next step, for operators. The wording may change between versions.</param>
 public sealed record MemberProblem(string Code, string Message)
 {
+    /// <summary>One problem for several sources of the same code. Empty messages are left out.</summary>
+    public static MemberProblem Of(string code, params string[] messages) =>
+        new(code, string.Join("; ", messages.Where(static message => message.Length > 0)));
+
     /// <summary>The message, followed by the code in brackets if it has one.</summary>
     public string Describe() => Code == ProblemCodes.Unclassified ? Message : $"{Message} [{Code}]";
 }

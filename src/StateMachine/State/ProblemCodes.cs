@@ -29,6 +29,8 @@ public static class ProblemCodes
     public const string BackupGap = "backup.gap";
     /// <summary>There is no backup since the setup, an upgrade or a restore.</summary>
     public const string BackupMissing = "backup.missing";
+    /// <summary>A production cluster takes no backups.</summary>
+    public const string BackupNotSetUp = "backup.not-set-up";
     /// <summary>The last backup is too old.</summary>
     public const string BackupOverdue = "backup.overdue";
     /// <summary>Another cluster has written to the repository.</summary>
@@ -91,6 +93,12 @@ public static class ProblemCodes
     public const string Repository = "archive.repository";
     /// <summary>pg_rewind is missing, or a possible primary rejects the rewind user of this member.</summary>
     public const string RewindUnusable = "rewind.unusable";
+    /// <summary>Another voter does not answer this member on its Raft port.</summary>
+    public const string RaftLink = "raft.link";
+    /// <summary>Several voters run on one host.</summary>
+    public const string SharedHost = "availability.shared-host";
+    /// <summary>The loss of a site would stop writes.</summary>
+    public const string SiteLoss = "availability.site-loss";
     /// <summary>A slot fills the disk, or a logical slot cannot be kept.</summary>
     public const string Slot = "slot.trouble";
     /// <summary>Slots cannot be created, advanced or dropped on this node.</summary>

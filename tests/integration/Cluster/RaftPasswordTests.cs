@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.IntegrationTests.Ui;
+using Patroni.Raft.StateMachine.Conditions;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Cluster;
@@ -31,16 +32,16 @@ public sealed class RaftPasswordTests
 
         foreach (TestNode node in cluster.Nodes) node.Start();
         await Wait.UntilAsync("list to warn", async () =>
-            await RunAsync("list") is { ExitCode: 0 } list && list.Error.Contains(SecurityWarnings.WeakRaftPassword, StringComparison.Ordinal));
+            await RunAsync("list") is { ExitCode: 0 } list && list.Error.Contains(SecurityCodes.WeakRaftPassword, StringComparison.Ordinal));
         await Wait.UntilAsync("the pause to end", async () => (await cluster.PatchConfigAsync(new JsonObject { ["pause"] = null })).Status == 200);
         await cluster.WholeAsync();
         Assert.Equal(postmaster, primary.PostmasterId());
-        Assert.Contains(SecurityWarnings.WeakRaftPassword, await File.ReadAllTextAsync(primary.Log), StringComparison.Ordinal);
+        Assert.Contains(SecurityCodes.WeakRaftPassword, await File.ReadAllTextAsync(primary.Log), StringComparison.Ordinal);
 
         await using Browser browser = await Browser.StartAsync();
         await browser.OpenAsync(primary.ApiUrl + "/ui/");
         await browser.UntilAsync("the console to warn",
-            $"document.querySelector('#notices')?.textContent.includes('{SecurityWarnings.WeakRaftPassword}')");
+            $"document.querySelector('#notices')?.textContent.includes('{SecurityCodes.WeakRaftPassword}')");
 
         Task<Printed> RunAsync(params string[] arguments) => Product.RunAsync(cluster.Root, ["-c", cluster.File, .. arguments]);
     });

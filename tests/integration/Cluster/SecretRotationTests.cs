@@ -6,6 +6,7 @@ using Patroni.Raft.IntegrationTests.Api;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Security;
+using Patroni.Raft.StateMachine.Conditions;
 using Xunit;
 using static Patroni.Raft.IntegrationTests.Cluster.Harness.SecretFiles;
 
@@ -167,7 +168,7 @@ public sealed class SecretRotationTests
         cluster["witness1"].SignalAgent(ProcessControl.SigHup);
         Assert.Matches(@"replication .*\| A +\| B +\| A ", await files.AgreedAsync());
         await Wait.UntilAsync("the warning", async () =>
-            (await primary.GetAsync("/cluster")).Body.Contains(SecurityWarnings.SecondPassword, StringComparison.Ordinal));
+            (await primary.GetAsync("/cluster")).Body.Contains(SecurityCodes.SecondPassword, StringComparison.Ordinal));
     }
 
     /// <summary>Ends the sessions of the agents and of the standby, and waits until each has logged in again.</summary>

@@ -125,6 +125,7 @@ public sealed class CommandCodecProperties
                             LibcVersion = null,
                             HasOwnCertificate = false,
                             RequiresTls = false,
+                            NotChecked = default,
                             Problems = default,
                         },
                     },

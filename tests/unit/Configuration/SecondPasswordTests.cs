@@ -1,4 +1,5 @@
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.StateMachine.Conditions;
 using Xunit;
 using static Patroni.Raft.UnitTests.Configuration.ConfigurationFixture;
 
@@ -20,7 +21,7 @@ public sealed class SecondPasswordTests : IDisposable
     [InlineData("postgresql.authentication.replication.second_password=c", true)]
     [InlineData("postgresql.authentication.replication.second_password=b", false)]
     public void Second_password_is_a_warning_unless_it_equals_the_first(string setting, bool warns) =>
-        Assert.Equal(warns ? [SecurityWarnings.SecondPassword] : [], SecurityWarnings.Of(fixture.Load(Minimal, set: [Raft, Api, setting]).Configuration!));
+        Assert.Equal(warns ? [SecurityCodes.SecondPassword] : [], SecurityWarnings.Of(fixture.Load(Minimal, set: [Raft, Api, setting]).Configuration!));
 
     [Theory]
     [InlineData("raft.second_password")]

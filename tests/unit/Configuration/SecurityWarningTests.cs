@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.UnitTests.Api;
 using Patroni.Raft.UnitTests.Cli;
@@ -20,12 +21,12 @@ public sealed class SecurityWarningTests : IDisposable
     [InlineData(null, Everywhere, "restapi.authentication={username: a, password: b}")]
     [InlineData(null, Everywhere, "restapi.allowlist=[127.0.0.0/8, '::1', localhost]")]
     [InlineData(null, Everywhere, "restapi.verify_client=optional", "restapi.certfile=a", "restapi.cafile=b")]
-    [InlineData(SecurityWarnings.OpenApi, Everywhere)]
-    [InlineData(SecurityWarnings.OpenApi, Everywhere, "restapi.certfile=a")]
-    [InlineData(SecurityWarnings.OpenApi, Everywhere, "restapi.allowlist=[10.0.0.0/8]")]
-    [InlineData(SecurityWarnings.OpenApi, Everywhere, "restapi.authentication={username: a, password: choose-an-api-password}")]
-    [InlineData(SecurityWarnings.WeakRaftPassword, "raft.password=fifteen-letters")]
-    [InlineData(SecurityWarnings.WeakRaftPassword, "raft.password=the-password-of-step-2")]
+    [InlineData(SecurityCodes.OpenApi, Everywhere)]
+    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.certfile=a")]
+    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.allowlist=[10.0.0.0/8]")]
+    [InlineData(SecurityCodes.OpenApi, Everywhere, "restapi.authentication={username: a, password: choose-an-api-password}")]
+    [InlineData(SecurityCodes.WeakRaftPassword, "raft.password=fifteen-letters")]
+    [InlineData(SecurityCodes.WeakRaftPassword, "raft.password=the-password-of-step-2")]
     public void Insecure_settings_have_a_code(string? code, params string[] set) =>
         Assert.Equal(code, SecurityWarnings.Of(Load(set)).SingleOrDefault());
 
@@ -51,7 +52,7 @@ public sealed class SecurityWarningTests : IDisposable
         var (code, output, error) = await FakeApi.RunAsync(
             ["witness", fixture.Write(ConfigurationFixture.Minimal), "--validate-config", "-i", "--set", Everywhere]);
         Assert.Equal((0, "The configuration of node1 is valid.\n"), (code, output));
-        Assert.Contains(SecurityWarnings.OpenApi, error);
+        Assert.Contains(SecurityCodes.OpenApi, error);
     }
 
     [Theory]
@@ -64,10 +65,10 @@ public sealed class SecurityWarningTests : IDisposable
         var before = await FakeApi.RunAsync(list);
         var report = RecordedCluster.Report(2);
         api.Node.Do(new TouchMember(RecordedCluster.Name(2),
-            report with { TagsJson = MemberTags.WithWarnings(report.TagsJson, [SecurityWarnings.OpenApi]) }));
+            report with { TagsJson = MemberTags.WithWarnings(report.TagsJson, [SecurityCodes.OpenApi]) }));
         var after = await FakeApi.RunAsync(list);
         Assert.Equal((0, before.Output), (after.Code, after.Output));
-        Assert.Matches($"node2: .*{SecurityWarnings.OpenApi}", after.Error);
+        Assert.Matches($"node2: .*{SecurityCodes.OpenApi}", after.Error);
     }
 
     private NodeConfiguration Load(params string[] set) => fixture.Load(ConfigurationFixture.Minimal, set: set).Configuration!;

@@ -3,8 +3,10 @@ using System.Text.RegularExpressions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Documents;
 using Patroni.Raft.Cli.Checks;
+using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Lifecycle;
+using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Api;
@@ -87,9 +89,19 @@ public sealed class ReferencePageTests
     }
 
     [Fact]
-    public void Every_problem_code_is_described() => MustBe("docs/problems.md", "problem codes", Table("Code | Cause | Next step",
-        Described("problem", StaticValues(typeof(ProblemCodes)).OfType<string>()
-            .Concat(NodeRule.All.Values.Where(static rule => rule.Kind == RuleKind.Trouble).Select(static rule => rule.Id)))));
+    public void Every_problem_code_is_described()
+    {
+        string[] codes =
+        [
+            .. new[] { typeof(ProblemCodes), typeof(SecurityCodes), typeof(Takeover), typeof(FaultTolerance) }
+                .SelectMany(StaticValues).OfType<string>(),
+            .. NodeRule.All.Values.Where(static rule => rule.Kind == RuleKind.Trouble).Select(static rule => rule.Id),
+        ];
+        Assert.Equal(codes.Distinct().Order(StringComparer.Ordinal), ConditionCatalog.All.Select(static kind => kind.Code));
+        MustBe("docs/problems.md", "problem codes", Table("Code | Severity | Cause | Next step",
+            from kind in ConditionCatalog.All
+            select $"`{kind.Code}` | {kind.Severity.ToString().ToLowerInvariant()} | {kind.Cause} | {kind.NextStep}"));
+    }
 
     [Fact]
     public void Every_alert_is_described()

@@ -83,13 +83,22 @@ function showHeadline(seen) {
   ].filter(Boolean).join(' '));
 }
 
+// The card of a member shows that member's problems.
+const otherConditions = cluster => (cluster.raft?.conditions ?? []).filter(one =>
+  one.source !== 'member' || one.status !== 'problem' || !cluster.members.some(({ name }) => name === one.members[0]));
+const conditionTag = ({ status, severity }) =>
+  status !== 'problem' || severity === 'warning' ? 'p.notice.warn' : severity === 'critical' ? 'p.notice.bad' : 'p.notice';
+const conditionKey = one => one.source === 'member' ? `${one.code} ${one.members[0]}` : one.code;
+const conditionText = one =>
+  [one.members.join(', '), one.status === 'not_checked' && 'not checked', problemText(one)].filter(Boolean).join(': ');
+
 function showNotices({ cluster, explain }) {
   const waiting = cluster.members.filter(one => one.pending_restart).map(one => one.name), planned = cluster.scheduled_switchover;
   const operation = cluster.raft?.operation;
   show(byId('notices'),
     (explain.now.kind !== 'Led' || !!explain.now.failover) && el('ul.notice.bad', { 'data-key': 'now' }, explain.now.reasons.map(reason => el('li', null, reason))),
     cluster.pause && el('p.notice.warn', { 'data-key': 'pause' }, 'The cluster is paused: automatic failover is disabled.'),
-    (cluster.raft?.warnings ?? []).concat(explain.problem ?? []).map(one => el('p.notice.warn', { 'data-key': one.code }, `${one.members.join(', ')}: ${problemText(one)}`)),
+    otherConditions(cluster).map(one => el(conditionTag(one), { 'data-key': conditionKey(one) }, conditionText(one))),
     explain.sites && el(explain.sites.every(one => one.survives) ? 'ul.notice' : 'ul.notice.warn', { 'data-key': 'sites' },
       explain.sites.map(one => el('li', null, `${one.message[0].toUpperCase()}${one.message.slice(1)}.`))),
     (backups?.enabled || !!backups?.problems.length) && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },

@@ -1,0 +1,97 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.Narrative;
+using Patroni.Raft.StateMachine.Sites;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Conditions;
+
+/// <summary>What the node that is asked knows in addition to the replicated state.</summary>
+/// <param name="UnixMs">Its wall clock.</param>
+public sealed record ConditionInputs(long UnixMs)
+{
+    /// <summary>The size of the Raft group, including voters that have not registered. 0 if unknown.</summary>
+    public int Voters { get; init; }
+
+    /// <summary>The milliseconds since the last renewal of the lease. Null if unknown.</summary>
+    public long? LeaseAgeMs { get; init; }
+
+    /// <summary>The node's own report, which replaces the recorded one.</summary>
+    public (NodeName Name, MemberReport Report)? Own { get; init; }
+
+    /// <summary>Whether the node has been cut off for so long that the recorded reports prove nothing.</summary>
+    public bool IsOutdated { get; init; }
+}
+
+/// <summary>Finds the conditions of a cluster that are not ok. Every display shows the result of this one function.</summary>
+public static class ClusterConditions
+{
+    /// <summary>The feature level from which a member reports the checks that have no result.</summary>
+    public const int NotCheckedLevel = 9;
+
+    /// <summary>The conditions of the members, most important first for each member, and then those of the cluster.</summary>
+    public static ImmutableArray<Condition> Of(ClusterState state, ConditionInputs inputs)
+    {
+        List<Condition> found = [.. OfMembers(state, inputs), .. OfSetup(state, inputs.Voters)];
+        if (inputs.IsOutdated) return [.. found];
+        // The primary reports most problems of the backups itself.
+        return [.. found, .. OfCluster(state, inputs.UnixMs).Where(condition =>
+            !found.Exists(known => known.IsMemberProblem && known.Code == condition.Code))];
+    }
+
+    /// <summary>The problems of one member among the conditions.</summary>
+    public static ProblemList ProblemsOf(IEnumerable<Condition> conditions, NodeName member) => new(
+    [
+        .. from condition in conditions
+           where condition.IsMemberProblem && condition.Members.Contains(member)
+           select new MemberProblem(condition.Code, condition.Message),
+    ]);
+
+    private static IEnumerable<Condition> OfMembers(ClusterState state, ConditionInputs inputs)
+    {
+        if (inputs.LeaseAgeMs is { } age && Succession.Problem(state, age) is { } overdue)
+            yield return new(ConditionSource.Member, overdue.Code, overdue.Message, [state.Leader!.Value]);
+
+        IEnumerable<(NodeName Name, MemberReport Report)> reports =
+            from member in state.Members.Values
+            where member.Presence == MemberPresence.Alive && !inputs.IsOutdated && member.Name != inputs.Own?.Name
+            select (member.Name, member.Report);
+        foreach ((NodeName name, MemberReport report) in inputs.Own is { } own ? reports.Prepend(own) : reports)
+        {
+            foreach ((string code, string message) in ProblemList.In(report).Items)
+                yield return new(ConditionSource.Member, code, message, [name]);
+            foreach ((string code, string message) in report.NotChecked.Items)
+                yield return new(ConditionSource.Member, code, message, [name], ConditionStatus.NotChecked);
+        }
+    }
+
+    private static IEnumerable<Condition> OfSetup(ClusterState state, int voters)
+    {
+        IEnumerable<Condition> insecure =
+            from member in state.Members.Values
+            from code in MemberTags.Of(member.Report).Warnings?.Split(' ') ?? []
+            group member.Name by code into members
+            select new Condition(ConditionSource.Setup, members.Key, SecurityCodes.Message(members.Key), [.. members]);
+        if (FaultTolerance.WhyNone(state, voters) is not { } tooFew) return insecure;
+        ImmutableArray<NodeName> names = [.. state.Peers.Keys.Where(name => !state.IsNonVoter(name))];
+        return insecure.Prepend(new(ConditionSource.Setup, FaultTolerance.Code, tooFew, names));
+    }
+
+    private static IEnumerable<Condition> OfCluster(ClusterState state, long unixMs)
+    {
+        MemberProblem?[] problems =
+        [
+            Takeover.Problem(state),
+            FaultTolerance.SharedHost(state),
+            MemberProblem.Of(ProblemCodes.SiteLoss, [.. SiteSurvival.Assess(state).Select(static site => site.Outage ?? "")]),
+            .. BackupHealth.OfRecord(state, unixMs),
+            BackupHealth.AwaitsSetup(state)
+                ? new(ProblemCodes.BackupNotSetUp, "backups are not set up yet; run 'patroni-raft backup setup', or set backup.disabled")
+                : null,
+        ];
+        return ProblemList.Of(problems).Items
+            .Select(static problem => new Condition(ConditionSource.Cluster, problem.Code, problem.Message, []));
+    }
+}

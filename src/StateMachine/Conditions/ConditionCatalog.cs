@@ -1,0 +1,47 @@
+using System.Text.RegularExpressions;
+
+namespace Patroni.Raft.StateMachine.Conditions;
+
+/// <summary>How urgent a problem is.</summary>
+public enum Severity
+{
+    /// <summary>A repair or a planned change is in progress, or a setting has no effect.</summary>
+    Info,
+    /// <summary>A member is impaired, or a later failover, restart or restore is at risk.</summary>
+    Warning,
+    /// <summary>Clients or data are affected now, or a protection of the data is gone.</summary>
+    Critical,
+}
+
+/// <summary>A row of the catalog.</summary>
+/// <param name="Code">The stable code.</param>
+/// <param name="Severity">The severity of the problem.</param>
+/// <param name="Cause">The meaning of the code, in Markdown.</param>
+/// <param name="NextStep">What the operator does, in Markdown with links into the manual.</param>
+public sealed partial record ConditionKind(string Code, Severity Severity, string Cause, string NextStep)
+{
+    /// <summary>The next step, with the path of a page in place of each link.</summary>
+    public string PlainNextStep => Link().Replace(NextStep.Replace('`', '\''), static link =>
+        link.Groups["text"].Value == link.Groups["page"].Value
+            ? $"docs/{link.Groups["page"]}"
+            : $"{link.Groups["text"]} (docs/{link.Groups["page"]})");
+
+    [GeneratedRegex(@"\[(?<text>[^]]+)\]\((?<page>[^)]+)\)")]
+    private static partial Regex Link();
+}
+
+/// <summary>Every condition that the product reports. docs/problems.md is generated from this catalog.</summary>
+public static class ConditionCatalog
+{
+    private static readonly Dictionary<string, ConditionKind> Kinds = ClusterConditionKinds.Rows()
+        .Concat(ReplicationConditionKinds.Rows())
+        .Concat(DataConditionKinds.Rows())
+        .ToDictionary(static kind => kind.Code);
+
+    /// <summary>All rows, ordered by code.</summary>
+    public static IEnumerable<ConditionKind> All => Kinds.Values.OrderBy(static kind => kind.Code, StringComparer.Ordinal);
+
+    /// <summary>The row of a code. During a rolling upgrade, a newer member can report a code that has no row here.</summary>
+    public static ConditionKind Of(string code) => Kinds.GetValueOrDefault(code)
+        ?? new(code, Severity.Warning, "A newer agent has reported this code.", "Follow the message.");
+}

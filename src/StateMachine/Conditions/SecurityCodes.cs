@@ -1,0 +1,29 @@
+namespace Patroni.Raft.StateMachine.Conditions;
+
+/// <summary>The codes of insecure settings. Members report only the code, so the message is defined here.</summary>
+public static class SecurityCodes
+{
+    /// <summary>The REST API accepts changes from other hosts without credentials of the operator's own.</summary>
+    public const string OpenApi = "security.open-api";
+
+    /// <summary>The Raft password is short or comes from a sample. One code for both, because every client can read it.</summary>
+    public const string WeakRaftPassword = "security.weak-raft-password";
+
+    /// <summary>A password change is not finished, so two passwords are valid.</summary>
+    public const string SecondPassword = "security.second-password";
+
+    /// <summary>The fewest characters of a Raft password that is not weak.</summary>
+    public const int ShortestPassword = 16;
+
+    /// <summary>The cause and the next step for a code.</summary>
+    public static string Message(string code) => code switch
+    {
+        OpenApi => "the REST API accepts changes from other hosts without credentials, or with a sample's password, which lets "
+            + "those hosts run commands as the PostgreSQL user; set restapi.authentication on all nodes and reload them",
+        WeakRaftPassword => $"raft.password is shorter than {ShortestPassword} characters or comes from a sample (with fewer than 12, the agent does not start); "
+            + "make one with 'patroni-raft raft password' (see 'Change the Raft password' in docs/secrets.md)",
+        SecondPassword => "a second_password is set, so a password change is not finished; check the change with 'patroni-raft secrets', "
+            + "and then remove the old password (see docs/secrets.md)",
+        _ => "see the agent log of the member",
+    };
+}

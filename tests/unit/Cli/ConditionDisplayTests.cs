@@ -1,0 +1,107 @@
+using Patroni.Raft.Agent.Setup;
+using Patroni.Raft.Cli.Client;
+using Patroni.Raft.Cli.Setup;
+using Patroni.Raft.Cli.Watching;
+using Patroni.Raft.StateMachine.Commands;
+using Patroni.Raft.StateMachine.Conditions;
+using Patroni.Raft.StateMachine.Members;
+using Patroni.Raft.StateMachine.State;
+using Patroni.Raft.StateMachine.Values;
+using Patroni.Raft.UnitTests.Api;
+using Xunit;
+
+namespace Patroni.Raft.UnitTests.Cli;
+
+/// <summary>Every display shows every condition. The commands run against the real REST API.</summary>
+public sealed class ConditionDisplayTests
+{
+    [Theory]
+    [InlineData(ConditionStatus.Problem, "problem")]
+    [InlineData(ConditionStatus.NotChecked, "not_checked")]
+    public async Task Every_code_is_in_every_display(ConditionStatus status, string label)
+    {
+        await using ApiFixture api = await StartAsync();
+        ProblemList all = new([.. ConditionCatalog.All.Select(static kind => new MemberProblem(kind.Code, $"<{kind.Code}>"))]);
+        MemberReport report = ReportOf(api, 2);
+        report = status == ConditionStatus.Problem ? report with { Problems = all } : report with { NotChecked = all };
+        api.Node.Do(new TouchMember(RecordedCluster.Name(2), report));
+
+        foreach ((string display, string text) in await DisplaysAsync(api))
+        {
+            string prefix = status == ConditionStatus.NotChecked ? "not checked: " : "";
+            Assert.All(all.Items, one => Assert.True(text.Contains(prefix + one.Describe()), $"{display} lacks {one.Code}: {text}"));
+        }
+
+        api.Node.Change(snapshot => snapshot with { Report = report });
+        string metrics = (await api.SendAsync("GET", "/metrics")).Text;
+        Assert.All(all.Items, one => Assert.Matches($"patroni_raft_condition{{.*code=\"{one.Code}\",status=\"{label}\"", metrics));
+    }
+
+    [Theory]
+    [InlineData(Takeover.NoEligibleMemberCode, """{"nofailover": true}""", "{}")]
+    [InlineData(SecurityCodes.OpenApi, """{"$warnings": "security.open-api"}""", "{}")]
+    [InlineData(ProblemCodes.SiteLoss, """{"$site": "SITE"}""", "{}")]
+    [InlineData(ProblemCodes.BackupNotSetUp, "{}",
+        """{"postgresql": {"parameters": {"archive_mode": "on", "archive_command": "/bin/true"}}}""")]
+    public async Task Condition_that_no_member_reports_as_a_problem_is_in_every_display(string code, string tags, string config)
+    {
+        await using ApiFixture api = await StartAsync(config);
+        for (int i = 0; i < 3; i++)
+        {
+            MemberReport report = ReportOf(api, i) with { TagsJson = tags.Replace("SITE", i < 2 ? "east" : "west") };
+            api.Node.Do(new TouchMember(RecordedCluster.Name(i), report));
+        }
+
+        Assert.All(await DisplaysAsync(api), display => Assert.Contains($"[{code}]", display.Value));
+        Assert.Contains($"code=\"{code}\"", (await api.SendAsync("GET", "/metrics")).Text);
+    }
+
+    [Fact]
+    public async Task Healthy_cluster_has_no_condition()
+    {
+        await using ApiFixture api = await StartAsync();
+        Assert.DoesNotContain("conditions", (await api.SendAsync("GET", "/cluster")).Text);
+        Assert.DoesNotContain("patroni_raft_condition{", (await api.SendAsync("GET", "/metrics")).Text);
+    }
+
+    [Fact]
+    public void Check_without_a_result_is_never_shown_as_ok() =>
+        Assert.StartsWith("unknown ", Assert.Single(MemberChecks.Lines([Finding.NotChecked("service", "", Finding.Ok)])));
+
+    private static string Url(ApiFixture api) => $"http://127.0.0.1:{api.Host.Port}";
+
+    private static MemberReport ReportOf(ApiFixture api, int node) => RecordedCluster.Report(node) with
+    { ApiUrl = $"{Url(api)}/patroni", FeatureLevel = FeatureLevels.SupportedFeatureLevel };
+
+    private static async Task<ApiFixture> StartAsync(string config = RecordedCluster.Config)
+    {
+        ApiFixture api = await ApiFixture.StartAsync(RecordedCluster.Node(0, config));
+        for (int i = 0; i < 3; i++)
+        {
+            api.Node.Do(new RegisterPeer(new(RecordedCluster.Name(i), $"127.0.0.1:740{i}", Url(api), PeerKind.Data)));
+            api.Node.Do(new TouchMember(RecordedCluster.Name(i), ReportOf(api, i)));
+        }
+        api.Node.Do(new RaiseFeatureLevel(FeatureLevels.SupportedFeatureLevel));
+        return api;
+    }
+
+    private static async Task<Dictionary<string, string>> DisplaysAsync(ApiFixture api)
+    {
+        Dictionary<string, string> shown = [];
+        foreach (string command in (string[])["list", "explain", "doctor", "switchover --check", "reinit lab node1 --check"])
+        {
+            (_, string output, string error) = await FakeApi.RunAsync(command.Split(' '), url: Url(api));
+            shown[command] = output + error;
+        }
+
+        var discovery = new ClusterDiscovery(new Dictionary<string, string>(), new LocalNodes("/nowhere", "/nowhere"));
+        using var client = new ClusterClient(discovery.Find(new(null, Url(api), false)), false, static _ => { });
+        ClusterSight sight = await new ClusterWatcher(client).LookAsync(CancellationToken.None);
+        shown["watch"] = new WatchPicture(new(1000, 1000), colors: false).Draw(sight, null, 0);
+
+        using var joined = new StringWriter();
+        await ClusterJoin.ReportConditionsAsync(client, new(TextReader.Null, joined, joined, interactive: false), CancellationToken.None);
+        shown["join"] = joined.ToString();
+        return shown;
+    }
+}
