@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
@@ -14,9 +15,11 @@ namespace Patroni.Raft.Agent.Addresses;
 /// </summary>
 /// <param name="configured">The addresses in force.</param>
 /// <param name="guard">The guard, which holds them.</param>
+/// <param name="jobs">Runs the work.</param>
 /// <param name="changed">Called when something is known that was not.</param>
 /// <param name="logger">Log.</param>
-internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardKeeper guard, Action changed, ILogger<AddressKeeper> logger)
+internal sealed partial class AddressKeeper(
+    Func<AddressList> configured, GuardKeeper guard, BackgroundJobs jobs, Action changed, ILogger<AddressKeeper> logger)
 {
     private const long LookMs = 1_000;
     private volatile Finding found = new(null, null, AddressSight.Nothing, "", 0);
@@ -81,7 +84,7 @@ internal sealed partial class AddressKeeper(Func<AddressList> configured, GuardK
             return;
         }
         working = next;
-        _ = Task.Run(() => WorkAsync(next));
+        _ = jobs.Run("the update of the virtual IP", () => WorkAsync(next));
     }
 
     /// <summary>

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.StateMachine.Node;
@@ -68,7 +69,7 @@ public sealed class PromiseKeeper
         {
             FailsafePromise newest;
             lock (gate) newest = book.Newest ?? answer.Promise;
-            await Task.Run(() => file.Write(newest, BootClock.NowMs), cancellation);
+            await BackgroundJobs.OffloadAsync(() => file.Write(newest, BootClock.NowMs));
             return answer;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

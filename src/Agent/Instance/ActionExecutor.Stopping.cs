@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
@@ -31,7 +32,7 @@ public sealed partial class ActionExecutor
     {
         instance.Controller.RequestFastShutdown();
         if (!leavingArchiver.IsCompleted) return;
-        leavingArchiver = Task.Run(async () =>
+        leavingArchiver = instance.Jobs.Run("the stop of the archiver", async () =>
         {
             if (Archiver.Find(instance.Controller.Current, instance.Settings.DataDir) is not { } archiver) return;
             archiver.Finish();
@@ -83,7 +84,11 @@ public sealed partial class ActionExecutor
     private async Task SettleAsync(bool keepsSession)
     {
         long beganMs = BootClock.NowMs;
-        if (!keepsSession) await Task.WhenAny(Task.Run(async () => await instance.Reader.DisconnectAsync()), Task.Delay(SettleMs));
+        if (!keepsSession)
+        {
+            Task closing = instance.Jobs.Run("the disconnection before a stop", async () => await instance.Reader.DisconnectAsync());
+            await Task.WhenAny(closing, Task.Delay(SettleMs));
+        }
         while (CurrentState?.Invoke().Members.GetValueOrDefault(self) is { Report.State: PostgresState.Running } && BootClock.NowMs - beganMs < SettleMs)
             await Task.Delay(1);
     }
@@ -110,7 +115,8 @@ public sealed partial class ActionExecutor
     internal async Task<ClusterRunState?> ReadRunStateAsync()
     {
         if (!runState.IsCompleted) return null;
-        runState = Task.Run(async () => (await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None)).Control?.State);
+        runState = BackgroundJobs.OffloadAsync(
+            async () => (await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None)).Control?.State);
         await Task.WhenAny(runState, Task.Delay(RunStateLimit));
         return runState.IsCompletedSuccessfully ? runState.Result : null;
     }
@@ -140,8 +146,8 @@ public sealed partial class ActionExecutor
         while (mayHandOver && await Task.WhenAny(stop, Task.Delay(HandoverLook, CancellationToken.None)) != stop)
         {
             // The limits of the stop hold on a disk that hangs, too.
-            Task<ControlData?> reading = Task.Run(
-                async () => (await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None)).Control, CancellationToken.None);
+            Task<ControlData?> reading = BackgroundJobs.OffloadAsync(
+                async () => (await DataDirectory.ReadControlDataAsync(instance.Settings, CancellationToken.None)).Control);
             if (await Task.WhenAny(stop, reading) == stop) break;
             ControlData? control = await reading;
             if (control?.State != ClusterRunState.ShutDown) continue;

@@ -28,7 +28,7 @@ public sealed partial class AwaitedKeeper(LocalInstance instance, ILogger<Awaite
         if (last is { } known && known.PostmasterStart == postmasterStart && known.Names.SetEquals(names)) return;
         Order order = last = new(names, postmasterStart);
         Task before = Work;
-        Work = Task.Run(async () =>
+        Work = instance.Jobs.Run("the update of synchronized_standby_slots", async () =>
         {
             await before;
             Tell(order);

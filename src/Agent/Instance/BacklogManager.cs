@@ -44,7 +44,8 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
         if (wanted is null || !round.Task.IsCompleted) return;
         bool hasWork = wanted.Writing is not null || !wanted.Verify.IsEmpty || latest is not { Due: 0, Held.IsEmpty: true, Failure: "" }
             || latest.IsCollected != wanted.Collects;
-        if (wanted != round.Order || (hasWork && nowMs - round.AtMs >= IntervalMs)) round = (Task.Run(RoundAsync), wanted, nowMs);
+        if (wanted != round.Order || (hasWork && nowMs - round.AtMs >= IntervalMs))
+            round = (instance.Jobs.Run("the check of the WAL backlog", RoundAsync), wanted, nowMs);
     }
 
     /// <summary>Takes the files that a start would lose, or that could block the new archiver.</summary>
@@ -65,7 +66,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
             }
             BacklogOf(known).Protect(Reload, known.AvoidsRecycling);
         }
-        _ = Task.Run(RoundAsync);
+        _ = instance.Jobs.Run("the check of the WAL backlog", RoundAsync);
     }
 
     /// <summary>Moves all unarchived WAL out of the data directory. Without room, it waits until enough files are archived.</summary>
@@ -203,7 +204,7 @@ public sealed partial class BacklogManager(LocalInstance instance, Func<bool> is
             IEnumerable<string> sought = now.Writing is null ? [] : (missing & now.Verify).Ranges.Select(files => files.Name(now.SegmentBytes));
             current = nowMs < pausedUntilMs || (now.Defers && !awaitsRoom) ? null
                 : due.Concat(sought).Where(name => failures.GetValueOrDefault(name).RetryMs <= nowMs).MinBy(name => failures.GetValueOrDefault(name).Count);
-            if (current is { } next) _ = Task.Run(() => WorkAsync(now, next));
+            if (current is { } next) _ = instance.Jobs.Run("the archiving of the WAL backlog", () => WorkAsync(now, next));
         }
         latest = new()
         {

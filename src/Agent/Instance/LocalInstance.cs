@@ -33,7 +33,7 @@ public sealed class LocalInstance : IAsyncDisposable
         Controller = guard.CreateController(settings.DataDir, settings.Binary("postgres"), Path.Combine(settings.StateDirectory, "postgresql.log"),
             loggers.CreateLogger<InstanceController>());
         parts = Make(settings);
-        Jobs = new(static () => BootClock.NowMs, static () => { }, loggers.CreateLogger<BackgroundJobs>());
+        Jobs = new(static () => BootClock.NowMs, loggers.CreateLogger<BackgroundJobs>());
     }
 
     /// <summary>Launches, promotes, stops and kills.</summary>

@@ -29,7 +29,7 @@ public sealed partial class NamesKeeper(LocalInstance instance, Action<NamesSet>
         CancellationTokenSource mine = current = CancellationTokenSource.CreateLinkedTokenSource(ending);
         mine.CancelAfter(Limit);
         Task before = work;
-        work = Task.Run(async () =>
+        work = instance.Jobs.Run("the update of synchronous_standby_names", async () =>
         {
             await before;
             await first;
@@ -47,7 +47,7 @@ public sealed partial class NamesKeeper(LocalInstance instance, Action<NamesSet>
             lastFailure = result.Failure;
             if (lastFailure is null) LogSet(order.Names is { } names ? $"'{names}'" : "the value from the PostgreSQL configuration");
             report(new(order, result.Failure, result.Position, BootClock.NowMs));
-        }, CancellationToken.None);
+        });
     }
 
     [LoggerMessage(Level = LogLevel.Information, Message = "synchronous_standby_names is now: {Names}")]

@@ -1,4 +1,5 @@
 using System.Net;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Logins;
@@ -48,7 +49,8 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
         }
         if (order is not { } known || known.Target != wanted || known.Address.Host != leader.Host || known.Address.Port != leader.Port)
             order = new(series, wanted, new(leader.Host, leader.Port));
-        if (running.IsCompleted && !ending.IsCancellationRequested) running = Task.Run(RunAsync, ending);
+        if (running.IsCompleted && !ending.IsCancellationRequested)
+            running = instance.Jobs.Run("the probe of the leader's port", RunAsync);
     }
 
     private async Task RunAsync()
@@ -108,7 +110,7 @@ internal sealed class PortMonitor(LocalInstance instance, NodeName self, Action 
     {
         if (BootClock.NowMs - loggedInMs < LoginIntervalMs) return false;
         // A slow login must not hold up the probes.
-        login ??= Task.Run(() => PortKnock.IsLoginBrokenAsync(instance.Settings, ending));
+        login ??= BackgroundJobs.OffloadAsync(() => PortKnock.IsLoginBrokenAsync(instance.Settings, ending));
         if (await Task.WhenAny(login, Task.Delay(Silence)) != login) return wasLoginBroken;
         (wasLoginBroken, login) = (login is { IsCompletedSuccessfully: true, Result: true }, null);
         if (wasLoginBroken) return true;

@@ -30,7 +30,7 @@ internal sealed class RestoreManager(LocalInstance instance, Action changed, Can
     public void Suspend(bool isSuspended)
     {
         if (!writing.IsCompleted) return;
-        writing = Task.Run(async () =>
+        writing = instance.Jobs.Run("the suspension of restore_command", async () =>
         {
             try
             {
@@ -52,7 +52,7 @@ internal sealed class RestoreManager(LocalInstance instance, Action changed, Can
         // A foreign timeline counts until the archive has answered again.
         var probe = new ArchiveProbe(order.File, BootClock.NowMs) { IsFound = timeline is { IsFound: true } last && last.File == order.File ? true : null };
         Publish(probe);
-        _ = Task.Run(async () =>
+        _ = instance.Jobs.Run("the probe of the WAL archive", async () =>
         {
             bool? isFound = null;
             await ActionOutcome.OfAsync(async () =>

@@ -46,7 +46,7 @@ public sealed partial class SlotMaintenance(LocalInstance instance, ILogger<Slot
         if (serverStart != lastServerStart) (lastServerStart, failures, pausedUntilMs) = (serverStart, 0, 0);
         // What a run did is seen only by a look that began after it.
         if (lookedMs <= endedMs || BootClock.NowMs < pausedUntilMs) Volatile.Write(ref busy, 0);
-        else _ = Task.Run(() => RunAsync(duties));
+        else _ = instance.Jobs.Run("the maintenance of slots", () => RunAsync(duties));
     }
 
     /// <summary>Drops a slot because an operator said so; null when it is gone, else why not.</summary>

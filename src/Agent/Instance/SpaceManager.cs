@@ -37,9 +37,10 @@ internal sealed partial class SpaceManager(LocalInstance instance, BacklogManage
         if (order is not { ReadsWal: true }) latest = null;
         if (order is null) return;
         if (order.Checkpoints && checkpoint.Task.IsCompleted && nowMs - checkpoint.AtMs >= IntervalMs)
-            checkpoint = (Task.Run(() => ActionOutcome.OfAsync(async () => new((await instance.Commands.CheckpointAsync(ending)).Error))), nowMs);
+            checkpoint = (instance.Jobs.Run("the checkpoint that frees space",
+                () => ActionOutcome.OfAsync(async () => new((await instance.Commands.CheckpointAsync(ending)).Error))), nowMs);
         if (round.Task.IsCompleted && (nowMs - round.AtMs >= IntervalMs || (order != round.Order && !order.Remove.IsEmpty)))
-            round = (Task.Run(() => RoundAsync(order)), order, nowMs);
+            round = (instance.Jobs.Run("the check of the free space", () => RoundAsync(order)), order, nowMs);
     }
 
     private async Task RoundAsync(SpaceOrder order)

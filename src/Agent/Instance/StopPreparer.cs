@@ -28,7 +28,7 @@ internal sealed partial class StopPreparer(LocalInstance instance, Action change
     {
         StopPreparation begun = latest = new(order.BeganMs ?? BootClock.NowMs);
         progress = "";
-        _ = Task.Run(async () =>
+        _ = instance.Jobs.Run("the preparation of the stop", async () =>
         {
             bool stoodStill = false, libraryIsBusy = false;
             ActionOutcome outcome = await ActionOutcome.OfAsync(async () =>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Guard.Protocol;
@@ -46,7 +47,7 @@ public sealed partial class StrayWatch(NodeConfiguration node, GuardCommand guar
             if (!starting.IsCompletedSuccessfully)
             {
                 // Beside it: a disk that hangs must not keep the node from its group.
-                Task watching = Task.Run(() => WatchAsync(starting));
+                Task watching = BackgroundJobs.OffloadAsync(() => WatchAsync(starting));
                 await Task.WhenAny(starting, watching);
                 await Task.WhenAny(watching, Task.Delay(starting.IsFaulted ? LookLimit * LooksAfterRefusal : LookLimit));
                 if (watching.IsFaulted) await watching;

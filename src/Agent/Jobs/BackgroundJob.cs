@@ -83,7 +83,7 @@ public sealed class BackgroundJob<T>
             hasNews = begun == series && !cancellation.IsCancellationRequested && Record(result, failure);
             isRunning = false;
         }
-        if (hasNews) jobs.Changed();
+        if (hasNews) jobs.Notify();
     }
 
     /// <summary>Returns whether the owner has something new to see.</summary>
@@ -94,9 +94,7 @@ public sealed class BackgroundJob<T>
         if (result is null)
         {
             error = ErrorText.Of(failure!);
-            // A single failure can be a race with a restart or a reload.
-            if (hadFailed) jobs.Failed(this, name, error);
-            return hadFailed;
+            return jobs.Failed(this, name, error);
         }
         bool differs = last is not { } before || !EqualityComparer<T>.Default.Equals(before.Value, result.Value);
         (last, error) = (result, null);

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Tls;
-using Patroni.Raft.Linux;
 using Patroni.Raft.Raft;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Values;
@@ -13,22 +13,23 @@ namespace Patroni.Raft.Agent.Node;
 /// Looks now and then at the certificate files of <c>raft.tls</c> and <c>restapi</c>: whatever renews them tells nobody, and an agent runs for longer than a
 /// certificate. One that is not renewed in time is told. Nothing waits for the disk that they lie on.
 /// </summary>
+/// <param name="jobs">Runs the checks.</param>
 /// <param name="logger">Log.</param>
-public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
+public sealed partial class CertificateWatch(BackgroundJobs jobs, ILogger<CertificateWatch> logger)
 {
     private const long PauseMs = 30_000;
     private readonly List<Use> uses = [];
+    private readonly BackgroundJob<string> job = jobs.Create<string>("the check of the certificate files");
     private volatile string trouble = "";
-    private long dueMs;
-    private int looking;
 
     /// <summary>A watch over the files of the Raft port; those of the API are added when it listens.</summary>
     /// <param name="configuration">Names the files.</param>
     /// <param name="raft">Uses them.</param>
+    /// <param name="jobs">Runs the checks.</param>
     /// <param name="loggers">Log.</param>
-    public static CertificateWatch Of(ConfigurationStore configuration, RaftNode raft, ILoggerFactory loggers)
+    public static CertificateWatch Of(ConfigurationStore configuration, RaftNode raft, BackgroundJobs jobs, ILoggerFactory loggers)
     {
-        var watch = new CertificateWatch(loggers.CreateLogger<CertificateWatch>());
+        var watch = new CertificateWatch(jobs, loggers.CreateLogger<CertificateWatch>());
         RaftTlsFiles? tls = configuration.Current.Raft.Tls;
         watch.Add("raft.tls", () => [tls?.CertFile, tls?.KeyFile, tls?.CaFile], raft.ReloadCertificates, () => raft.CertificateTerm);
         return watch;
@@ -53,22 +54,11 @@ public sealed partial class CertificateWatch(ILogger<CertificateWatch> logger)
         uses.Add(new(section, files, take, term));
 
     /// <summary>Looks again when it is time; called by one thread, which it does not hold up.</summary>
-    public void Look()
+    public void Look() => job.Start(job.Last is null ? 0 : PauseMs, _ =>
     {
-        if (BootClock.NowMs < dueMs || Interlocked.Exchange(ref looking, 1) == 1) return;
-        dueMs = BootClock.NowMs + PauseMs;
-        _ = Task.Run(() =>
-        {
-            try
-            {
-                Review(DateTimeOffset.UtcNow);
-            }
-            finally
-            {
-                Volatile.Write(ref looking, 0);
-            }
-        });
-    }
+        Review(DateTimeOffset.UtcNow);
+        return Task.FromResult(trouble);
+    }, CancellationToken.None);
 
     /// <summary>One look.</summary>
     internal void Review(DateTimeOffset now)

@@ -19,7 +19,7 @@ internal sealed partial class CheckpointKeeper(LocalInstance instance, Action do
         var order = new Order(led.Lease.Epoch, led.Promotion.Timeline);
         if (order == asked) return;
         asked = order;
-        _ = Task.Run(async () =>
+        _ = instance.Jobs.Run("the checkpoint after the promotion", async () =>
         {
             ActionOutcome outcome = await ActionOutcome.OfAsync(async () => new((await instance.Commands.CheckpointAsync(ending)).Error));
             if (outcome.Failure is { } error)

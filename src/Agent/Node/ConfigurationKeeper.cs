@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
@@ -29,13 +30,12 @@ internal sealed partial class ConfigurationKeeper
     private readonly LocalInstance instance;
     private readonly ILogger log;
     private readonly CommandWatch commands;
+    private readonly BackgroundJob<bool> userFiles;
     private readonly DynamicConfigurationWriter copy;
     private (NodeConfiguration Read, long Number) file;
     private bool sendsFeedback;
     private volatile string failure = "";
     private string settingsTold = "";
-    private long userFilesDueMs;
-    private int watchesUserFiles;
     private bool isStandbyLeader;
     private bool leavesRemote;
     private bool clonesFromBackup;
@@ -44,7 +44,8 @@ internal sealed partial class ConfigurationKeeper
     {
         (this.voter, this.instance, this.log) = (voter, instance, log);
         file = (voter.Configuration.Current, 0);
-        commands = new(voter.Mailbox.Wake, voter.Loggers.CreateLogger<CommandWatch>());
+        userFiles = voter.Jobs.Create<bool>("the check of PostgreSQL's configuration files");
+        commands = new(voter.Jobs, voter.Loggers.CreateLogger<CommandWatch>());
         copy = new(DynamicConfigurationCache.Write, problem => LogCache(problem.ToString()));
     }
 
@@ -203,25 +204,14 @@ internal sealed partial class ConfigurationKeeper
     {
         ServerConfiguration files = instance.Configuration;
         if (files.LeftOutLines.IsEmpty && instance.Former is not { HasFiles: true }) return;
-        if (BootClock.NowMs < userFilesDueMs || Interlocked.Exchange(ref watchesUserFiles, 1) == 1) return;
-        userFilesDueMs = BootClock.NowMs + ConfigurationWatch.RetryMs;
         // Their disk may hang.
-        _ = Task.Run(() =>
+        userFiles.Start(ConfigurationWatch.RetryMs, _ =>
         {
-            try
-            {
-                instance.ForgetCorrected();
-                if (files.HaveUserFilesChanged()) TakeAgain();
-            }
-            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-            {
-                // Looked at again.
-            }
-            finally
-            {
-                Volatile.Write(ref watchesUserFiles, 0);
-            }
-        });
+            instance.ForgetCorrected();
+            bool haveChanged = files.HaveUserFilesChanged();
+            if (haveChanged) TakeAgain();
+            return Task.FromResult(haveChanged);
+        }, voter.Ending);
     }
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Some PostgreSQL settings have no effect until you correct them: {Reason}")]

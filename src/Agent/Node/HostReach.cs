@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net.Sockets;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Logins;
@@ -15,7 +16,7 @@ namespace Patroni.Raft.Agent.Node;
 /// Whether the host of another node takes connections: by that a synchronous standby finds out that the primary is gone, and the primary that a standby is
 /// which confirms nothing.
 /// </summary>
-internal sealed class HostReach(Action ended, CancellationToken ending)
+internal sealed class HostReach(BackgroundJobs jobs, Action ended, CancellationToken ending)
 {
     /// <summary>
     /// A first packet that is lost is sent again after a second; later answers are not waited for. An attempt at both ports is a little longer than the silence
@@ -42,7 +43,7 @@ internal sealed class HostReach(Action ended, CancellationToken ending)
     {
         if (Interlocked.Exchange(ref reaching, 1) == 1) return;
         long began = BootClock.NowMs;
-        _ = Task.Run(async () =>
+        _ = jobs.Run("the probe of another host", async () =>
         {
             try
             {

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Loop;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
@@ -47,7 +48,7 @@ public sealed partial class NodeAgent : IDriver
         if (own.Fencing.Inherit() is { } left) driver.Inherit(left);
         own.Guard.Start();
         own.Owner.Start();
-        _ = Task.Run(() => own.Looks.RunAsync(() => own.Actions.Number, own.Ending)).ContinueWith(looks =>
+        _ = BackgroundJobs.OffloadAsync(() => own.Looks.RunAsync(() => own.Actions.Number, own.Ending)).ContinueWith(looks =>
         {
             if (Voter.Ending.IsCancellationRequested || !own.Ending.IsCancellationRequested) looksEnded.TrySetFromTask(looks);
         }, TaskScheduler.Default);

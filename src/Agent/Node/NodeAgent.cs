@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Backups;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Guard.Client;
 using Patroni.Raft.Linux;
@@ -47,9 +48,11 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
     /// <param name="guardCommand">How the guard is started.</param>
     /// <param name="loggers">Where its parts log.</param>
     /// <param name="backlog">Tells what the log's target has not taken yet.</param>
+    /// <param name="jobs">Runs the background work.</param>
     public NodeAgent(
-        ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, GuardCommand guardCommand, ILoggerFactory loggers, Func<LogBacklog> backlog)
-        : base(new(configuration, cluster, raft, loggers, backlog), loggers.CreateLogger<NodeAgent>())
+        ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, GuardCommand guardCommand, ILoggerFactory loggers, Func<LogBacklog> backlog,
+        BackgroundJobs jobs)
+        : base(new(configuration, cluster, raft, loggers, backlog, jobs), loggers.CreateLogger<NodeAgent>())
     {
         this.guardCommand = guardCommand;
         upgrades = new(Voter, () => parts!.Instance);

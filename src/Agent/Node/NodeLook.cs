@@ -28,6 +28,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
     private readonly RehearsalMonitor rehearsals = new(parts.Instance, parts.Configuration.TakeAgain, parts.Ending);
+    private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
     private readonly BootstrapEditTracker bootstrapEdits = new();
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;
     private (NodeConfiguration Read, bool Votes, NodeConfiguration Tagged)? nonVoter;
@@ -202,6 +203,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
             ActionProgress = parts.Actions.Running?.Kind is ActionKind.Clone or ActionKind.Rewind or ActionKind.Initialize ? parts.Actions.Progress
                 : seen.Server.Recovery.RestoreBusyMs >= ShownRestoreMs && voter.Cluster.Current.State.Leadership is not Led ? "fetching WAL from the archive" : "",
             Problems = Problems(seen, upstream, status),
+            NotChecked = ProblemList.Of(links.Look(voter.Cluster.Current.State, voter.Self, parts.Ending)),
             WatchdogFailed = watchdogFailed,
             HasOwnCertificate = voter.Certificates.Managed?.IsReplaced(parts.Instance.Settings) == true,
             RequiresTls = voter.Certificates.Managed?.IsRequired == true,

@@ -67,7 +67,7 @@ internal sealed class NodeParts : IAsyncDisposable
         };
         Fencing = new(Instance.Controller, Guard, Actions, Looks.Trigger, Log);
         Rounds = new(voter, Instance, () => Fencing.IsArmed);
-        Reach = new(wake, Ending);
+        Reach = new(voter.Jobs, wake, Ending);
         Ports = new(Instance, voter.Self, wake, Ending);
         Remote = new(voter, Instance, Looks, Log);
         Checkpoints = new(Instance, Looks.Trigger, Log, Ending);
@@ -78,7 +78,7 @@ internal sealed class NodeParts : IAsyncDisposable
         Horizons = new(Instance, loggers.CreateLogger<HorizonWatch>(), Ending);
         Names = new(Instance, NamesAreSet, loggers.CreateLogger<NamesKeeper>());
         Poolers = new(files, voter.Cluster, Instance, wake, Ending, loggers.CreateLogger<PoolerKeeper>());
-        Addresses = new(() => files.Current.Vip, Guard, wake, loggers.CreateLogger<AddressKeeper>());
+        Addresses = new(() => files.Current.Vip, Guard, voter.Jobs, wake, loggers.CreateLogger<AddressKeeper>());
         Configuration = new(voter, Instance, Log);
         DataProbe = new(ProbedDirectories, wake)
         {

@@ -45,7 +45,8 @@ internal sealed class PromiseRounds(Voter voter, LocalInstance instance, Func<bo
     /// <summary>Asks members for promises, beside the loop: at most one round at a time.</summary>
     public void Ask(AskForPromises order, MemberReport own)
     {
-        if (Interlocked.Exchange(ref asking, 1) == 0) _ = Task.Run(() => AskAsync(order.Round, own, order.Slots));
+        if (Interlocked.Exchange(ref asking, 1) == 0)
+            _ = voter.Jobs.Run("the failsafe round", () => AskAsync(order.Round, own, order.Slots));
     }
 
     private async Task AskAsync(PromisedRound asks, MemberReport own, IReadOnlyList<SlotPosition> slots)

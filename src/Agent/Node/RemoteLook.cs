@@ -42,7 +42,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
         ClusterState state = voter.Cluster.Current.State;
         if (!slotsLook.IsCompleted || state is not { Lease.Epoch: var epoch, Settings.Remote: { } wanted }) return;
         slotsAskedMs = BootClock.NowMs;
-        slotsLook = Task.Run(async () =>
+        slotsLook = voter.Jobs.Run("the reading of the remote slots", async () =>
         {
             if ((await AskAsync(voter.Ending)).Status is not { } found || found.SystemIdentifier != state.SystemIdentifier) return;
             slots = await RemoteServers.ReadSlotsAsync(found, wanted.SlotName, epoch, instance.Settings, RemoteLimit, voter.Ending) ?? slots;
@@ -92,7 +92,7 @@ internal sealed partial class RemoteLook(Voter voter, LocalInstance instance, In
     {
         if (Interlocked.Exchange(ref lookingAtRemote, 1) == 1) return false;
         Epoch epoch = voter.Cluster.Current.State.Lease?.Epoch ?? default;
-        _ = Task.Run(async () =>
+        _ = voter.Jobs.Run("the check of the remote primary", async () =>
         {
             try
             {

@@ -71,7 +71,7 @@ internal sealed partial class UpgradeManager
         }
         if (order is null) return;
         Job job = running = new(order, new());
-        _ = Task.Run(async () =>
+        _ = voter.Jobs.Run("the job of the major upgrade", async () =>
         {
             using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(job.Cancellation.Token, voter.Ending);
             if ((await RunAsync(order, instance, state, cancellation.Token)).Failure is { } failure && !cancellation.IsCancellationRequested)

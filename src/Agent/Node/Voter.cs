@@ -20,22 +20,25 @@ internal sealed class Voter : IDisposable
     private readonly CancellationTokenSource ending = new();
     private readonly MemberAddresses addresses;
 
-    public Voter(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog)
+    public Voter(
+        ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog,
+        BackgroundJobs jobs)
     {
         (Configuration, Cluster, Raft, Loggers, Backlog) = (configuration, cluster, raft, loggers, backlog);
         Self = configuration.Current.Name;
         Address = RaftAddress.Format(raft.SelfEndPoint);
         Ending = ending.Token;
-        Jobs = new(static () => BootClock.NowMs, Mailbox.Wake, loggers.CreateLogger<BackgroundJobs>());
+        Jobs = jobs;
+        jobs.Changed += Mailbox.Wake;
         Proposer = new(raft, loggers.CreateLogger<Proposer>());
-        Certificates = CertificateWatch.Of(configuration, raft, loggers);
+        Certificates = CertificateWatch.Of(configuration, raft, jobs, loggers);
         string raftDirectory = configuration.Current.Raft.DataDirectory;
         RaftProbe = new(() => [raftDirectory], Mailbox.Wake);
         addresses = new(cluster);
         Restart = new(this);
         Votes = new(configuration, raft, Self, loggers.CreateLogger<VoteManager>(), Ending);
         Links = new(raft, cluster, loggers.CreateLogger<LinkManager>(), Ending);
-        _ = Task.Run(Links.RunAsync);
+        _ = jobs.KeepRunning("the placement of the Raft leader", Links.RunAsync, Ending);
         cluster.Changed += Mailbox.Wake;
         configuration.Reloaded += UsePasswords;
         configuration.TlsChanged += Mailbox.Wake;
@@ -84,6 +87,7 @@ internal sealed class Voter : IDisposable
 
     public void Dispose()
     {
+        Jobs.Changed -= Mailbox.Wake;
         Cluster.Changed -= Mailbox.Wake;
         Configuration.Reloaded -= UsePasswords;
         Configuration.TlsChanged -= Mailbox.Wake;

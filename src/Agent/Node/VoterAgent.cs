@@ -36,7 +36,7 @@ public abstract partial class VoterAgent : ISecretsCheck, ILocalNode
         voter.Raft.ChangeVote = operations.ChangeVoteAsync;
         loop = new(voter.Mailbox, voter.StartedMs, logger);
         // The node votes already, and whatever reads the data directory from here on may hang.
-        _ = WatchTurnsAsync();
+        _ = voter.Jobs.KeepRunning("the check of the HA loop", WatchTurnsAsync, voter.Ending);
     }
 
     private protected Voter Voter { get; }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Raft.Node;
@@ -22,8 +23,10 @@ public sealed class WitnessAgent : VoterAgent, INode, IAsyncDisposable
     /// <param name="raft">The log.</param>
     /// <param name="loggers">Where its parts log.</param>
     /// <param name="backlog">Tells what the log's target has not taken yet.</param>
-    public WitnessAgent(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog)
-        : base(new(configuration, cluster, raft, loggers, backlog), loggers.CreateLogger<WitnessAgent>()) => driver = new(Voter);
+    /// <param name="jobs">Runs the background work.</param>
+    public WitnessAgent(ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, ILoggerFactory loggers, Func<LogBacklog> backlog,
+        BackgroundJobs jobs)
+        : base(new(configuration, cluster, raft, loggers, backlog, jobs), loggers.CreateLogger<WitnessAgent>()) => driver = new(Voter);
 
     /// <inheritdoc/>
     public NodeSnapshot Snapshot => driver.Snapshot;

@@ -113,7 +113,7 @@ internal sealed partial class WitnessDriver : IDriver
             ApiUrl = $"{voter.Configuration.Current.RestApi.Url}/patroni",
             AgentVersion = Voter.Version,
             Note = voter.Certificates.Trouble,
-            Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, voter.Certificates.Trouble)),
+            Problems = ProblemList.Of(new MemberProblem(ProblemCodes.Certificate, voter.Certificates.Trouble), voter.Jobs.Problem),
         },
         CertificateTrouble = voter.Certificates.Trouble,
         LastTurnMs = BootClock.NowMs,

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.StateMachine.Observations;
@@ -33,13 +34,13 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
     {
         if (preparing == requestIndex || configuration.Current.Pooler is not { } settings) return;
         preparing = requestIndex;
-        _ = Task.Run(async () =>
+        _ = instance.Jobs.Run("the preparation of the poolers", async () =>
         {
             // Whatever it ends in is told: what nobody hears of would be waited for for ever.
             ActionOutcome outcome = await ActionOutcome.OfAsync(() => PrepareAsync(settings, requestIndex));
             if (outcome.Failure is { } failure)
                 Change(known => known with { PreparedFor = requestIndex, Ready = [], Problem = $"cannot query the poolers: {failure}" });
-        }, ending);
+        });
     }
 
     /// <summary>Logs in to every pooler as <see cref="Prepare"/> does. Concurrent callers share one round, so that requests cannot pile up processes.</summary>
@@ -48,8 +49,8 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         if (configuration.Current.Pooler is not { } settings || cluster.Current.State.IsStandbyCluster) return Task.FromResult<PoolerCheck[]>([]);
         lock (gate)
         {
-            return checking is { IsCompleted: false } ? checking : checking = Task.Run(
-                () => Task.WhenAll(settings.Hosts.Select(async host => (await LookAsync(settings, host)).Check)), ending);
+            return checking is { IsCompleted: false } ? checking : checking = BackgroundJobs.OffloadAsync(
+                () => Task.WhenAll(settings.Hosts.Select(async host => (await LookAsync(settings, host)).Check)));
         }
     }
 
@@ -59,7 +60,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         if (pausing?.Hold == hold.Index || configuration.Current.Pooler is not { } settings) return;
         pausing?.Limit.Dispose();
         var limit = CancellationTokenSource.CreateLinkedTokenSource(ending);
-        pausing = new(hold.Index, limit, Task.Run(() => PauseAsync(settings, hold, limit.Token), ending));
+        pausing = new(hold.Index, limit, instance.Jobs.Run("the pause of the poolers", () => PauseAsync(settings, hold, limit.Token)));
     }
 
     /// <summary>Lets the clients of some poolers go on.</summary>
@@ -73,7 +74,7 @@ public sealed partial class PoolerKeeper(ConfigurationStore configuration, Repli
         {
             lock (gate)
                 if (!resuming.Add((hold.Index, host.ToString()))) continue;
-            _ = Task.Run(() => ResumeAsync(settings, hold, host, before), ending);
+            _ = instance.Jobs.Run("the resumption of a pooler", () => ResumeAsync(settings, hold, host, before));
         }
     }
 

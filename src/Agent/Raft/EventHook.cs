@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.State;
@@ -27,13 +28,13 @@ public sealed partial class EventHook : IAsyncDisposable
     private uint generation;
 
     /// <summary>Begins with what happens after this node has caught up with its group.</summary>
-    public EventHook(ConfigurationStore configuration, ReplicatedCluster cluster, ILogger<EventHook> log)
+    public EventHook(ConfigurationStore configuration, ReplicatedCluster cluster, BackgroundJobs jobs, ILogger<EventHook> log)
     {
         this.configuration = configuration;
         this.cluster = cluster;
         this.log = log;
         cluster.Changed += Wake;
-        telling = Task.Run(TellAsync);
+        telling = jobs.KeepRunning("on_event", TellAsync, ending.Token);
     }
 
     /// <summary>Gives the command that runs a moment to end; events that nobody was told yet are left to the other nodes.</summary>

@@ -31,6 +31,10 @@ internal sealed partial class LinkManager(RaftNode raft, ReplicatedCluster clust
         lock (gate) return survey = survey is { IsCompleted: false } ? survey : SurveyAsync();
     }
 
+    /// <summary>The Raft addresses of the other voters that do not answer this node now.</summary>
+    public async Task<string[]> FindUnansweredAsync(CancellationToken cancellation) =>
+        [.. raft.Members.Except([raft.SelfEndPoint]).Select(RaftAddress.Format).Except(await raft.ProbeAsync(cancellation))];
+
     /// <summary>Runs until the agent ends.</summary>
     public async Task RunAsync()
     {

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Raft.Node;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
@@ -44,7 +45,7 @@ internal sealed partial class VoteManager(
         if (nowMs < nextMs) return;
         // A Raft leader of an earlier version does not know the request.
         if (applied.State.FeatureLevel < NonVoterRules.Level) Report(wanted, NonVoterRules.WhyNotNonVoter(applied.State, own)?.Why.Sentence);
-        else request = Task.Run(() => raft.RequestVoteChangeAsync(wanted, ending));
+        else request = BackgroundJobs.OffloadAsync(() => raft.RequestVoteChangeAsync(wanted, ending));
     }
 
     private void Report(bool wanted, string? refusal)

@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent.Configuration;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
@@ -17,7 +18,8 @@ namespace Patroni.Raft.Agent.Tls;
 /// Keeps the node's managed certificate valid. It runs beside the HA loop and needs no quorum. A database node signs its
 /// own certificate. A witness, and a node that lacks the CA, asks the database nodes.
 /// </summary>
-public sealed partial class TlsManager(ConfigurationStore configuration, ReplicatedCluster cluster, ILogger<TlsManager> logger) : IDisposable
+public sealed partial class TlsManager(
+    ConfigurationStore configuration, ReplicatedCluster cluster, BackgroundJobs jobs, ILogger<TlsManager> logger) : IDisposable
 {
     private const long AskAgainMs = 10_000;
     private static readonly TimeSpan LongestPause = TimeSpan.FromSeconds(30), RetryPause = TimeSpan.FromSeconds(1), FetchLimit = TimeSpan.FromSeconds(5);
@@ -86,7 +88,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
 
         configuration.Reloaded += Wake;
         cluster.Changed += ReadMembers;
-        _ = Task.Run(RunAsync);
+        _ = jobs.KeepRunning("the renewal of the certificate", RunAsync, ending.Token);
         return null;
     }
 
@@ -119,7 +121,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         if (OwnCertificateRules.IsUsedByOthers(cluster.Current.State, configuration.Current.Name) == isOwnElsewhere) return;
         isOwnElsewhere = !isOwnElsewhere;
         // A reload can hold the configuration, and the Raft log must not wait for it.
-        _ = Task.Run(Publish);
+        _ = jobs.Run("the update of the TLS settings", Publish);
     }
 
     /// <summary>Runs apart from the renewals, because the data directory may hang.</summary>
@@ -142,7 +144,7 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
                     await Task.Delay(RetryPause, ending.Token);
                 }
             }
-            catch (Exception) when (!ending.IsCancellationRequested)
+            catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
                 // The last result stays. The HA loop reports a failing disk.
                 await Task.Delay(RetryPause, ending.Token);
@@ -245,7 +247,8 @@ public sealed partial class TlsManager(ConfigurationStore configuration, Replica
         bool isFirst = installed is null;
         installed = next;
         Publish();
-        if (isFirst && !configuration.Current.IsWitness) _ = Task.Run(WatchFilesAsync);
+        if (isFirst && !configuration.Current.IsWitness)
+            _ = jobs.KeepRunning("the check of PostgreSQL's certificate", WatchFilesAsync, ending.Token);
     }
 
     private void Publish()

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Patroni.Raft.Agent;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Node;
 using Patroni.Raft.Agent.Raft;
 using Patroni.Raft.Agent.Tls;
@@ -66,7 +67,8 @@ public static class NodeHost
         (RaftOptions? options, ConfigurationProblem? problem) = AgentSettings.ForRaft(node);
         if (options is null) throw new CliException($"{problem}");
         var cluster = new ReplicatedCluster();
-        using TlsManager tls = new(configuration, cluster, loggers.CreateLogger<TlsManager>());
+        var jobs = new BackgroundJobs(static () => BootClock.NowMs, loggers.CreateLogger<BackgroundJobs>());
+        using TlsManager tls = new(configuration, cluster, jobs, loggers.CreateLogger<TlsManager>());
         if (await tls.StartAsync() is { } unusable) throw new CliException(unusable);
         await using var waiting = new WaitingApi(node, ApiSettings.Of(node, Descriptors, tls), loggers);
         options = options with
@@ -87,10 +89,10 @@ public static class NodeHost
             {
                 await tls.JoinedAsync();
                 await waiting.HandOverAsync();
-                await using var hook = new EventHook(configuration, cluster, loggers.CreateLogger<EventHook>());
+                await using var hook = new EventHook(configuration, cluster, jobs, loggers.CreateLogger<EventHook>());
                 int? code = node.IsWitness
-                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls)
-                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls);
+                    ? await RunWitnessAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls, jobs)
+                    : await RunDataAsync(configuration, cluster, raft, signals, loggers, backlog, manager, program, tls, jobs);
                 isStuck = code is null;
                 if (code != Restarts) manager.Stopping();
                 if (raft.Begun.IsFaulted) await raft.Begun;
@@ -162,10 +164,10 @@ public static class NodeHost
     /// <returns>The exit code; null for an agent that was given up, and still runs.</returns>
     private static async Task<int?> RunDataAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager, OwnProgram program, TlsManager tls)
+        ServiceManager manager, OwnProgram program, TlsManager tls, BackgroundJobs jobs)
     {
         // Making the agent reads the data directory already.
-        Task<NodeAgent> made = Task.Run(() => new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog));
+        Task<NodeAgent> made = Task.Run(() => new NodeAgent(configuration, cluster, raft, GuardCommand.ThisProgram(), loggers, backlog, jobs));
         Task<int> running = Task.Run(async () => await ServeAsync(await made, configuration, raft, signals, loggers, manager, program, tls));
         await ((Task)running.WaitAsync(signals.Stop)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         for (long askedMs = BootClock.NowMs; !running.IsCompleted; await Task.WhenAny(running, Task.Delay(StuckLook)))
@@ -197,9 +199,9 @@ public static class NodeHost
 
     private static async Task<int> RunWitnessAsync(
         ConfigurationStore configuration, ReplicatedCluster cluster, RaftNode raft, NodeSignals signals, ILoggerFactory loggers, Func<LogBacklog> backlog,
-        ServiceManager manager, OwnProgram program, TlsManager tls)
+        ServiceManager manager, OwnProgram program, TlsManager tls, BackgroundJobs jobs)
     {
-        await using var witness = new WitnessAgent(configuration, cluster, raft, loggers, backlog);
+        await using var witness = new WitnessAgent(configuration, cluster, raft, loggers, backlog, jobs);
         witness.AgentRestart.CheckProgram = program.CheckAsync;
         witness.Certificates.Managed = tls;
         await using ApiHost api = await ApiHost.StartAsync(witness, () => ApiSettings.Of(configuration.Current, Descriptors, tls), loggers, signals.Stop,

@@ -14,7 +14,7 @@ public sealed class BackgroundJobTests
 
     public BackgroundJobTests()
     {
-        jobs = new(() => Volatile.Read(ref nowMs), static () => { }, NullLogger<BackgroundJobs>.Instance);
+        jobs = new(() => Volatile.Read(ref nowMs), NullLogger<BackgroundJobs>.Instance) { RestartPause = TimeSpan.Zero };
         job = jobs.Create<int>("the count");
     }
 
@@ -84,6 +84,31 @@ public sealed class BackgroundJobTests
         ending.Cancel();
         AwaitEnd();
         Assert.Null(job.Error);
+    }
+
+    [Fact]
+    public async Task Failed_order_is_reported_and_does_not_block_the_next_one()
+    {
+        await jobs.Run("the order", static () => { Fail(); });
+        Assert.Null(jobs.Problem);
+        await jobs.Run("the order", static () => { Fail(); });
+        Assert.Contains("injected", jobs.Problem!.Message, StringComparison.Ordinal);
+        await jobs.Run("the order", static () => { });
+        Assert.Null(jobs.Problem);
+    }
+
+    [Fact]
+    public async Task Job_without_the_HA_loop_starts_again_after_an_exception()
+    {
+        using var ending = new CancellationTokenSource();
+        List<string?> reported = [];
+        await jobs.KeepRunning("the loop", async () =>
+        {
+            reported.Add(jobs.Problem?.Code);
+            if (reported.Count < 3) Fail();
+            await ending.CancelAsync();
+        }, ending.Token);
+        Assert.Equal([null, null, ProblemCodes.JobFailed], reported);
     }
 
     private static int Fail() => throw new InvalidOperationException("injected");

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Agent.Node;
 using Xunit;
 
@@ -9,7 +10,8 @@ public sealed class CertificateWatchTests : IDisposable
 {
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
     private readonly string directory = Directory.CreateTempSubdirectory("certificates-").FullName;
-    private readonly CertificateWatch watch = new(NullLogger<CertificateWatch>.Instance);
+    private readonly CertificateWatch watch =
+        new(new(static () => 0, NullLogger<BackgroundJobs>.Instance), NullLogger<CertificateWatch>.Instance);
 
     public void Dispose() => Directory.Delete(directory, recursive: true);
 

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.StateMachine.Configuration;
 using Xunit;
 
@@ -86,7 +87,9 @@ public sealed class UserCommandsTests : IDisposable
         NodeConfiguration node = Load($"postgresql.pre_promote={script}");
         var settings = AgentSettings.ForPostgres(node, DynamicConfiguration.Default);
         using var changed = new SemaphoreSlim(0);
-        var watch = new CommandWatch(() => changed.Release(), NullLogger<CommandWatch>.Instance);
+        var jobs = new BackgroundJobs(static () => 0, NullLogger<BackgroundJobs>.Instance);
+        jobs.Changed += () => changed.Release();
+        var watch = new CommandWatch(jobs, NullLogger<CommandWatch>.Instance);
         watch.Look(node, settings);
         Assert.True(await changed.WaitAsync(TimeSpan.FromMinutes(1)));
         Assert.Contains("cannot be promoted", watch.Trouble);
