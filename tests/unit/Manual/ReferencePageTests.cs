@@ -6,13 +6,14 @@ using Patroni.Raft.Cli.Checks;
 using Patroni.Raft.StateMachine.Conditions;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Lifecycle;
-using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.Reasons;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.UnitTests.Api;
 using Patroni.Raft.UnitTests.Configuration;
 using Xunit;
 using static Patroni.Raft.UnitTests.Manual.GeneratedMarkdown;
+using FaultTolerance = Patroni.Raft.StateMachine.Members.FaultTolerance;
+using Takeover = Patroni.Raft.StateMachine.Members.Takeover;
 
 namespace Patroni.Raft.UnitTests.Manual;
 
