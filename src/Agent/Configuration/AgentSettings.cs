@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using Patroni.Raft.Postgres;
@@ -14,11 +13,15 @@ public static class AgentSettings
 {
     /// <summary>Settings of the instance with the dynamic configuration in force.</summary>
     /// <exception cref="InvalidOperationException">The node is a witness.</exception>
-    public static PostgresSettings ForPostgres(NodeConfiguration node, DynamicConfiguration dynamic)
+    public static PostgresSettings ForPostgres(NodeConfiguration node, DynamicConfiguration dynamic) =>
+        SettingsResolver.Resolve(new(node, dynamic));
+
+    /// <summary>The first layer of the <see cref="SettingsResolver"/>: the node's file over the dynamic configuration.</summary>
+    internal static PostgresSettings AsConfigured(NodeConfiguration node, DynamicConfiguration dynamic)
     {
         var local = node.Postgresql ?? throw new InvalidOperationException("a witness has no PostgreSQL");
         var effective = EffectivePostgres.Merge(node.Scope, local, dynamic.Postgresql);
-        var settings = new PostgresSettings
+        return new PostgresSettings
         {
             Name = node.Name,
             Scope = node.Scope,
@@ -72,36 +75,12 @@ public static class AgentSettings
                 ? EffectivePostgres.ReplicaMethods(effective.Document, named)
                 : [],
             RewindOptions = effective.Rewind,
-            RecoveryConf = InStandbyCluster(effective.RecoveryConf, dynamic.Remote),
+            RecoveryConf = effective.RecoveryConf,
             Callbacks = effective.Callbacks,
             PrePromote = effective.PrePromote,
             BeforeStop = effective.BeforeStop,
             PostUpgrade = NodeConfigurationReader.Text(effective.Document, "post_upgrade"),
         };
-        if (dynamic.Backup.Repository is { } name) settings = new BackupRepository(name, node.Raft.DataDirectory, node.Scope).AddTo(settings);
-        settings = node.Tls?.Apply(settings, dynamic.IsStandbyCluster) ?? settings;
-        return local.Upgrade.AwaitedHook is { } change ? WithoutArchive(settings, change.To) : settings;
-    }
-
-    /// <summary>Until the hook has prepared the archive for the version in effect, PostgreSQL keeps its WAL and restores none.</summary>
-    private static PostgresSettings WithoutArchive(PostgresSettings settings, int major)
-    {
-        string[] archiving = major >= 15 ? ["archive_command", "archive_library"] : ["archive_command"];
-        RoleSettings Without(RoleSettings role) => role == RoleSettings.None ? role : role with { Parameters = role.Parameters.RemoveRange(archiving) };
-        return settings with
-        {
-            Parameters = settings.Parameters.SetItems(archiving.Select(static name => KeyValuePair.Create(name, ""))),
-            RecoveryConf = settings.RecoveryConf.SetItem("restore_command", "").SetItem("archive_cleanup_command", ""),
-            AsPrimary = Without(settings.AsPrimary),
-            AsReplica = Without(settings.AsReplica),
-        };
-    }
-
-    /// <summary>Every member of a standby cluster may lead it, and gets its archive's commands.</summary>
-    private static ImmutableSortedDictionary<string, string> InStandbyCluster(ImmutableSortedDictionary<string, string> recovery, RemotePrimary? remote)
-    {
-        if (remote?.RestoreCommand is { } restore) recovery = recovery.SetItem("restore_command", restore);
-        return remote?.ArchiveCleanupCommand is { } clean ? recovery.SetItem("archive_cleanup_command", clean) : recovery;
     }
 
     /// <summary>Options of the Raft node; a problem when the name in bind_addr cannot be resolved.</summary>

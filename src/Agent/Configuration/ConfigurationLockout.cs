@@ -20,6 +20,7 @@ public static class ConfigurationLockout
         if (node.Postgresql is null || DynamicConfiguration.Parse(configJson).Configuration is not { } after) return null;
         if (node.RestApi.RequiresTls && TurnsOffTls(after) && !TurnsOffTls(before.Settings))
             return "postgresql.parameters.ssl: the cluster requires TLS. Run 'patroni-raft tls enable --allow-plain' first";
+        SettingInputs inputs = SettingInputs.Of(node, before) with { Dynamic = after };
         int version = before.Members.Values.Select(static member => member.Report.ServerVersion / 10_000).DefaultIfEmpty().Max();
         int dataNodes = before.Peers.Values.Count(static peer => peer.Kind == PeerKind.Data);
         foreach (string key in new[] { "pg_hba", "pg_hba_primary", "pg_hba_replica", "pg_hba_standby_leader" })
@@ -27,8 +28,8 @@ public static class ConfigurationLockout
             if (SettingReader.Texts(after.Postgresql.Document[key]) is not { Count: > 0 } list) continue;
             if (SettingReader.Texts(before.Settings.Postgresql.Document[key]) is { } old && old.SequenceEqual(list)) continue;
             // The list itself, also when a file of this node takes precedence over it here: other nodes have none.
-            var settings = AgentSettings.ForPostgres(node, after) with { PgHba = [.. list], AsPrimary = RoleSettings.None, AsReplica = RoleSettings.None };
-            if (node.RestApi.RequiresTls) settings = ManagedTls.RejectPlainLogins(settings);
+            PostgresSettings settings = SettingsResolver.Resolve(inputs, AgentSettings.AsConfigured(node, after) with
+            { PgHba = [.. list], AsPrimary = RoleSettings.None, AsReplica = RoleSettings.None, AsStandbyLeader = null });
             string? reason = HbaLockout.WhyLockedOut(settings, version)
                 // Replicas stream from a replica only where they are told to.
                 ?? (dataNodes > 1 && key != "pg_hba_replica" ? HbaLockout.WhyNoReplication(settings) : null)
@@ -45,7 +46,7 @@ public static class ConfigurationLockout
             if (HbaLockout.WhyNoMaps(list) is { } reason) return $"postgresql.{key}: {reason}; the configuration is left as it is";
         }
         return after.CopiesLogicalSlots && !before.Settings.CopiesLogicalSlots && dataNodes > 1
-            && HbaLockout.WhyNoCopies(AgentSettings.ForPostgres(node, after).In(isReplica: false), version) is { } uncopied
+            && HbaLockout.WhyNoCopies(SettingsResolver.Resolve(inputs).In(isReplica: false), version) is { } uncopied
             ? $"{uncopied}; the configuration is left as it is"
             : null;
     }

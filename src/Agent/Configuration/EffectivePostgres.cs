@@ -22,6 +22,9 @@ public enum SettingOrigin
 
     /// <summary>The agent itself; a user's value is never used.</summary>
     Agent,
+
+    /// <summary>A configuration file of PostgreSQL that the operator owns.</summary>
+    File,
 }
 
 /// <summary>A PostgreSQL parameter as it goes to PostgreSQL, and who decided it.</summary>

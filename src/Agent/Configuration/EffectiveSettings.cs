@@ -1,3 +1,4 @@
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.StateMachine.Configuration;
 
 namespace Patroni.Raft.Agent.Configuration;
@@ -12,10 +13,18 @@ public sealed record EffectiveSetting(string Path, string Value, SettingOrigin O
 /// <summary>Every value that holds on a node and who decided it.</summary>
 public static class EffectiveSettings
 {
+    /// <summary>The version whose parameter names are shown for a node without data.</summary>
+    public const int AssumedMajorVersion = 13;
+
     private const string EnvironmentSource = "environment variable ";
 
-    /// <summary>The node's own sections, the dynamic settings, then the postgresql section, then its parameters.</summary>
-    public static IReadOnlyList<EffectiveSetting> List(NodeConfiguration node, DynamicConfiguration dynamic)
+    /// <summary>The node's own sections, the dynamic settings, then the postgresql section, then its parameters and rules.</summary>
+    /// <param name="node">The node's own configuration.</param>
+    /// <param name="dynamic">The dynamic configuration.</param>
+    /// <param name="facts">The state of the cluster.</param>
+    /// <param name="files">The data directory; null for a primary without files.</param>
+    public static IReadOnlyList<EffectiveSetting> List(
+        NodeConfiguration node, DynamicConfiguration dynamic, ClusterFacts facts = default, ServerFiles? files = null)
     {
         var result = new List<EffectiveSetting>();
         foreach (var setting in LocalConfigurationSchema.Root.Children.Where(c => c.Key is not ("postgresql" or "bootstrap")))
@@ -40,6 +49,9 @@ public static class EffectiveSettings
         if (node.Postgresql is { } local)
         {
             Postgres(node, local, dynamic, result);
+            var sources = new SettingSources(new(node, dynamic, facts), files ?? new(AssumedMajorVersion, IsStandby: false));
+            result.AddRange(sources.Parameters().Select(static parameter => Below("postgresql.parameters", parameter)));
+            result.AddRange(sources.Rules().Select(static rule => Below("pg_hba", rule)));
         }
 
         return result;
@@ -72,9 +84,10 @@ public static class EffectiveSettings
         {
             result.Add(new("postgresql." + setting.Key, setting.Default, SettingOrigin.Default));
         }
-
-        result.AddRange(effective.Parameters.Values.Select(p => new EffectiveSetting("postgresql.parameters." + p.Name, p.Value, p.Origin)));
     }
+
+    private static EffectiveSetting Below(string section, EffectiveSetting setting) =>
+        setting with { Path = $"{section}.{setting.Path}", Value = MaskedDocument.WithoutPasswords(setting.Value) };
 
     /// <summary>A setting that only the node's file and environment decide: what was written, else its default.</summary>
     private static void Local(string path, SettingSchema schema, SettingValue? written, List<EffectiveSetting> result)

@@ -8,14 +8,11 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Status;
-using Patroni.Raft.StateMachine.Archiving;
-using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Memory;
 using Patroni.Raft.StateMachine.Node;
 using Patroni.Raft.StateMachine.Observations;
 using Patroni.Raft.StateMachine.State;
-using Patroni.Raft.StateMachine.Tls;
 
 namespace Patroni.Raft.Agent.Node;
 
@@ -33,12 +30,9 @@ internal sealed partial class ConfigurationKeeper
     private readonly BackgroundJob<bool> userFiles;
     private readonly DynamicConfigurationWriter copy;
     private (NodeConfiguration Read, long Number) file;
-    private bool sendsFeedback;
+    private ClusterFacts facts;
     private volatile string failure = "";
     private string settingsTold = "";
-    private bool isStandbyLeader;
-    private bool leavesRemote;
-    private bool clonesFromBackup;
 
     public ConfigurationKeeper(Voter voter, LocalInstance instance, ILogger log)
     {
@@ -73,29 +67,12 @@ internal sealed partial class ConfigurationKeeper
     {
         NodeConfiguration node = voter.Configuration.Current;
         if (!ReferenceEquals(node, file.Read)) file = (node, file.Number + 1);
-        if (isStandbyLeader != (state.IsStandbyCluster && state.Leader == voter.Self))
-        {
-            // PostgreSQL stays in recovery, so nothing else would give it the settings of the new role.
-            isStandbyLeader = !isStandbyLeader;
-            if (instance.Settings.AsStandbyLeader is not null) TakeAgain();
-        }
+        ClusterFacts before = facts;
+        facts = ClusterFacts.Of(node, state);
+        // Without settings for that role, a new standby leader needs no reload.
+        if (instance.Settings.AsStandbyLeader is null) before = before with { IsStandbyLeader = facts.IsStandbyLeader };
+        if (facts != before) TakeAgain();
         WatchUserFiles();
-        // This depends on the tags of other members, which change without a new version of the configuration.
-        if (FeedCascades.NeedsFeedback(state, voter.Self) != sendsFeedback)
-        {
-            sendsFeedback = !sendsFeedback;
-            TakeAgain();
-        }
-        if (ArchivedWalRules.LeavesRemote(state) != leavesRemote)
-        {
-            leavesRemote = !leavesRemote;
-            TakeAgain();
-        }
-        if (BackupRules.CanCloneFromBackup(state) != clonesFromBackup)
-        {
-            clonesFromBackup = !clonesFromBackup;
-            TakeAgain();
-        }
         commands.Look(node, instance.Settings);
         return new(state, file.Number, seen.Server, seen.Data, BootClock.NowMs)
         {
@@ -112,21 +89,12 @@ internal sealed partial class ConfigurationKeeper
     {
         if (order.Step == ConfigurationStep.File)
         {
-            Change(AgentSettings.ForPostgres(file.Read, DynamicConfiguration.Default));
+            Change(SettingsResolver.Resolve(new(file.Read, DynamicConfiguration.Default, facts)));
             return;
         }
         if (failure.Length == 0)
             foreach (string notice in state.Settings.Notices) LogConfigurationNotice(notice);
-        PostgresSettings settings = AgentSettings.ForPostgres(file.Read, state.Settings);
-        // The node has lost its TLS files, and has no other certificate yet.
-        if (file.Read.Tls is null && TlsRequirement.IsRecorded(state)) settings = ManagedTls.RejectPlainLogins(settings);
-        if (isStandbyLeader && settings.AsStandbyLeader is { } leading) settings = settings with { AsReplica = leading };
-        if (ArchivedWalRules.FormerRestoreCommand(state) is { } restore)
-            settings = settings with { RecoveryConf = settings.RecoveryConf.SetItem("restore_command", restore) };
-        // Options of pg_basebackup can place WAL and tablespaces, which pgBackRest would not know of.
-        if (clonesFromBackup && settings is { Repository: { } repository, CreateReplicaMethods: [{ IsBaseBackup: true, Options.IsEmpty: true } fallback] }
-            && (file.Read.Postgresql!.Document["create_replica_methods"] ?? state.Settings.Postgresql.Document["create_replica_methods"]) is null)
-            settings = settings with { CreateReplicaMethods = [repository.ReplicaMethod, fallback] };
+        PostgresSettings settings = SettingsResolver.Resolve(SettingInputs.Of(file.Read, state));
         Change(settings with { CopiesLogicalSlots = settings.CopiesLogicalSlots || order.KeepsCopying });
         if (data is PresentData) copy.Write(instance.Settings.DataDir, state.Config.Json);
         if (instance.Configuration.HbaProblem is { } refused) LogConfiguration(refused);
@@ -196,8 +164,7 @@ internal sealed partial class ConfigurationKeeper
     }
 
     /// <summary>The turn goes on with the new settings, and so it waits until the connections of the former ones are closed.</summary>
-    private void Change(PostgresSettings settings) =>
-        instance.ChangeAsync(settings with { SendsCascadeFeedback = sendsFeedback }).GetAwaiter().GetResult();
+    private void Change(PostgresSettings settings) => instance.ChangeAsync(settings).GetAwaiter().GetResult();
 
     /// <summary>What people wrote wrongly in files of their own is left out until they corrected it, of which nobody tells the agent.</summary>
     private void WatchUserFiles()

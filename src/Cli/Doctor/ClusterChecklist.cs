@@ -61,7 +61,7 @@ internal static class ClusterChecklist
             : null;
         yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
             turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
-            turnedOff ?? (noCandidate is null ? null : $"{noCandidate.Message} [{noCandidate.Code}]"));
+            noCandidate is null ? turnedOff : $"{turnedOff ?? noCandidate.Message} [{noCandidate.Code}]");
         // Agents of earlier versions do not test pg_rewind.
         if (inspected.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
         yield return Of(FailureChecklist.Rejoining, "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null

@@ -46,7 +46,8 @@ internal static class ConfigVerbs
                 throw new CliException(string.Join('\n', local.Problems));
             }
 
-            var rows = EffectiveSettings.List(configuration, DynamicConfiguration.ReadAccepted(SettingJson.Write(document)))
+            var dynamic = DynamicConfiguration.ReadAccepted(SettingJson.Write(document));
+            var rows = (await EffectiveConfig.ListAsync(cluster, configuration, dynamic, terminal, stop))
                 .Select(s => (IReadOnlyList<string>)[s.Path, s.Value, s.Origin.ToString().ToLowerInvariant() + (s.Note.Length > 0 ? $" ({s.Note})" : "")])
                 .ToList();
             terminal.Output.WriteLine(

@@ -26,7 +26,9 @@ public static class ArchiveSettings
     public static async Task<string> ReadAsync(PostgresSettings settings, string name, CancellationToken cancellation)
     {
         if ((settings.AsPrimary.Parameters.ContainsKey(name) || settings.AsReplica.Parameters.ContainsKey(name))
-            && settings.In(isReplica: false).Parameters.TryGetValue(name, out string? ofPrimary)) return ofPrimary;
+            && ServerFiles.Read(settings) is { } files
+            && ServerLayers.Resolve(settings, files with { IsStandby = false }).GetValueOrDefault(name) is { } ofPrimary)
+            return ofPrimary.Value;
         ToolResult result = await Tool.RunAsync(new()
         {
             File = settings.Binary("postgres"),

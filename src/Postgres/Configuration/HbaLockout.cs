@@ -118,7 +118,7 @@ public static class HbaLockout
         if (!DataDirectory.HasCluster(settings.DataDir)) return written is "" || (written is null && settings.CustomBootstrap is null);
         try
         {
-            return UserFileTrial.InForce(settings, Libraries, written) is null or "";
+            return ServerLayers.ValueOf(settings, Libraries, written) is null or "";
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -135,7 +135,7 @@ public static class HbaLockout
             string? written = settings.Parameters.GetValueOrDefault("ssl");
             // A new cluster gets its files from initdb, or from wherever a method of the user's own has them.
             if (!DataDirectory.HasCluster(settings.DataDir)) return written is null ? null : ParameterValue.ParseBool(written);
-            return ParameterValue.ParseBool(UserFileTrial.InForce(settings, "ssl", written) ?? "off");
+            return ParameterValue.ParseBool(ServerLayers.ValueOf(settings, "ssl", written) ?? "off");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -36,6 +36,6 @@ public static class LogPlace
             return null;
         }
 
-        string Value(string name, string usual) => parameters.GetValueOrDefault(name) ?? UserFileTrial.InForce(settings, name, null) ?? usual;
+        string Value(string name, string usual) => parameters.GetValueOrDefault(name) ?? ServerLayers.ValueOf(settings, name, null) ?? usual;
     }
 }

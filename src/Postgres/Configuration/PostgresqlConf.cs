@@ -30,9 +30,8 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
     {
         StringBuilder text = new(ServerConfiguration.Header);
         text.Append(CultureInfo.InvariantCulture, $"include {Quote(included)}\n\n");
-        foreach ((string name, string value) in FileParameters(majorVersion)) Line(name, value);
-        if (!settings.Parameters.ContainsKey("hba_file")) Line("hba_file", files.Hba);
-        if (!settings.Parameters.ContainsKey("ident_file")) Line("ident_file", files.Ident);
+        foreach ((string name, string value) in FileParameters(majorVersion, () => ParameterTranslation.SegmentBytesOf(settings.DataDir)))
+            Line(name, value);
         text.Append("\n# recovery\n");
         foreach ((string name, string value) in Recovery(role, majorVersion)) Line(name, value);
         if (role is not ConfiguredRole.Recovery) text.Append(CultureInfo.InvariantCulture, $"include_if_exists {Quote(ArchiveOverrides.FileName)}\n");
@@ -42,6 +41,11 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
 
         void Line(string name, string value) => text.Append(CultureInfo.InvariantCulture, $"{name} = {Quote(value)}\n");
     }
+
+    /// <summary>The values that <see cref="Render"/> writes, without those that depend on the upstream.</summary>
+    internal IEnumerable<KeyValuePair<string, string>> Values(int majorVersion, long segmentBytes) =>
+        FileParameters(majorVersion, () => segmentBytes)
+            .Concat(Recovery(new ConfiguredRole.Primary(), majorVersion).Where(static one => one.Key != "sync_replication_slots"));
 
     /// <summary>The role for which a file was written that <see cref="Render"/> made; null when its upstream cannot be read.</summary>
     internal ConfiguredRole? RoleIn(string text)
@@ -89,7 +93,7 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         return Conninfo.Format(pairs);
     }
 
-    private IEnumerable<KeyValuePair<string, string>> FileParameters(int majorVersion)
+    private IEnumerable<KeyValuePair<string, string>> FileParameters(int majorVersion, Func<long> segmentBytes)
     {
         SortedDictionary<string, string> result = new(StringComparer.OrdinalIgnoreCase);
         foreach ((string name, string value) in settings.Parameters)
@@ -98,12 +102,13 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         if (!settings.UnixSocketDirectories.IsEmpty) result["unix_socket_directories"] = string.Join(',', settings.UnixSocketDirectories);
         // Without feedback the primary would remove rows of the system catalogs that a copy needs.
         if (HasCopies || settings.SendsCascadeFeedback) result["hot_standby_feedback"] = "on";
-        ParameterTranslation.Apply(result, majorVersion, () => ParameterTranslation.SegmentBytesOf(settings.DataDir));
+        ParameterTranslation.Apply(result, majorVersion, segmentBytes);
         if (majorVersion >= 13) result.TryAdd("wal_keep_size", "128MB");
         else result.TryAdd("wal_keep_segments", "8");
         foreach (string file in new[] { "hba_file", "ident_file" })
             if (result.TryGetValue(file, out string? path)) result[file] = Path.Combine(settings.EffectiveConfigDir, path);
-        return result;
+        KeyValuePair<string, string>[] usualFiles = [new("hba_file", files.Hba), new("ident_file", files.Ident)];
+        return result.Concat(usualFiles.Where(file => !result.ContainsKey(file.Key)));
     }
 
     private SortedDictionary<string, string> Recovery(ConfiguredRole role, int majorVersion)

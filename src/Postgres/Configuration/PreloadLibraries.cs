@@ -36,7 +36,7 @@ internal static partial class PreloadLibraries
         if (!Rules.Any(rule => parameters.ContainsKey(rule.Name))) return parameters;
         try
         {
-            string? path = UserFileTrial.InForce(settings, PathName, parameters.GetValueOrDefault(PathName));
+            string? path = ServerLayers.ValueOf(settings, PathName, parameters.GetValueOrDefault(PathName));
             return path is null ? parameters : parameters.SetItem(PathName, path);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)

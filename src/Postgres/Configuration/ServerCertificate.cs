@@ -26,7 +26,7 @@ public static class ServerCertificate
                 { ("ssl_cert_file", "server.crt"), ("ssl_key_file", "server.key"), ("ssl_ca_file", ""), ("ssl_crl_file", "") })
             {
                 string value = parameters.GetValueOrDefault(name) ?? settings.Parameters.GetValueOrDefault(name)
-                    ?? UserFileTrial.InForce(settings, name, null) ?? usual;
+                    ?? ServerLayers.ValueOf(settings, name, null) ?? usual;
                 if (value.Length == 0) continue;
                 string file = Path.Combine(settings.DataDir, value);
                 // Whoever makes the data may bring what belongs among them.
@@ -47,7 +47,7 @@ public static class ServerCertificate
     {
         try
         {
-            string file = UserFileTrial.InForce(settings, "ssl_cert_file", settings.Parameters.GetValueOrDefault("ssl_cert_file")) ?? "server.crt";
+            string file = ServerLayers.ValueOf(settings, "ssl_cert_file", settings.Parameters.GetValueOrDefault("ssl_cert_file")) ?? "server.crt";
             using var certificate = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(settings.DataDir, file)));
             return certificate.MatchesHostname("localhost") && !certificate.MatchesHostname("127.0.0.1");
         }

@@ -244,7 +244,7 @@ public sealed partial class ServerConfiguration(PostgresSettings settings)
     private void MakeDirectories(int majorVersion)
     {
         string? statistics = majorVersion < 15
-            ? UserFileTrial.InForce(settings, "stats_temp_directory", settings.Parameters.GetValueOrDefault("stats_temp_directory"))
+            ? ServerLayers.ValueOf(settings, "stats_temp_directory", settings.Parameters.GetValueOrDefault("stats_temp_directory"))
             : null;
         foreach (string directory in settings.UnixSocketDirectories.Append(statistics ?? "").Where(Path.IsPathRooted))
         {

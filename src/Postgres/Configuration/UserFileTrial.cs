@@ -79,12 +79,6 @@ internal static partial class UserFileTrial
     internal static string? ValueOf(string path, string name) =>
         Read(path, 0)?.FindLast(line => line.Sets(name)) is { } line ? Unquote(Setting().Match(line.Text).Groups[2].Value) : null;
 
-    /// <summary>
-    /// The value of a parameter in the order in which the server's files win: ALTER SYSTEM, what is configured, people's own file. Null for the default.
-    /// </summary>
-    internal static string? InForce(PostgresSettings settings, string name, string? configured) =>
-        ValueOf(Path.Combine(settings.DataDir, "postgresql.auto.conf"), name) ?? configured ?? ValueOf(new UserFiles(settings).Present, name);
-
     /// <summary>All parameters that a text sets in which nothing is included.</summary>
     internal static ImmutableSortedDictionary<string, string> ValuesIn(string text) =>
         ValuesOf(text.Split('\n').Select(static (line, i) => new Line(line, "", i + 1)));

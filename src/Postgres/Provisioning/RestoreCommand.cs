@@ -44,7 +44,7 @@ internal static partial class RestoreCommand
 
     /// <summary>The configured command, also while it is suspended; null if there is none.</summary>
     public static string? Of(PostgresSettings settings) =>
-        UserFileTrial.InForce(settings, "restore_command", settings.ConfiguredRestoreCommand) is { Length: > 0 } command ? command : null;
+        ServerLayers.ValueOf(settings, "restore_command", settings.ConfiguredRestoreCommand) is { Length: > 0 } command ? command : null;
 
     /// <summary>A history file from the archive, or null; and whether the command ended in time. No recovery may run in the data directory.</summary>
     public static async Task<(string? Text, bool HasEnded)> ReadHistoryAsync(

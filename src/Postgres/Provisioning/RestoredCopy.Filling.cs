@@ -93,7 +93,7 @@ public sealed partial class RestoredCopy
         RemoveTraces();
         string automatic = Path.Combine(DataDir, Automatic);
         string? restore = method.RecoveryConf.GetValueOrDefault("restore_command") ?? RestoreCommandIn(DurableFile.ReadOrNull(automatic))
-            ?? settings.RecoveryConf.GetValueOrDefault("restore_command");
+            ?? RestoreCommand.Of(settings);
         if (restore is null)
             return $"cannot fetch WAL from the archive: set restore_command in bootstrap.{method.Name}.recovery_conf or "
                 + "postgresql.recovery_conf";

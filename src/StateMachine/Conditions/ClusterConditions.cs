@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using Patroni.Raft.StateMachine.Backups;
 using Patroni.Raft.StateMachine.Members;
-using Patroni.Raft.StateMachine.Narrative;
 using Patroni.Raft.StateMachine.Sites;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using Patroni.Raft.StateMachine.Members;
 
 namespace Patroni.Raft.StateMachine.Narrative;
 

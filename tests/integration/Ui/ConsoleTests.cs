@@ -75,10 +75,37 @@ public sealed class ConsoleTests
         await using Browser browser = await Browser.StartAsync();
         await browser.OpenAsync((await cluster.PrimaryAsync()).ApiUrl + "/ui/");
         await browser.UntilAsync("the page to show the primary", Leader);
+        await ShowsEveryConditionAsync(browser);
         foreach (TestNode node in cluster.Nodes) node.Crash();
         await browser.UntilAsync("a red dot beside the outage",
             "document.querySelector('#headline.bad')?.textContent.startsWith('No node is reachable')");
     });
+
+    /// <summary>Adds the whole catalog to the node's answers. ConditionDisplayTests covers the way into those answers.</summary>
+    private static async Task ShowsEveryConditionAsync(Browser browser)
+    {
+        await browser.UntilAsync("the node's own condition", "document.body.innerText.includes('[availability.too-few-nodes]')");
+        await browser.EvaluateAsync($$"""
+            {
+              const real = window.fetch;
+              window.codes = '{{string.Join(' ', ConditionCatalog.All.Select(static kind => kind.Code))}}'.split(' ');
+              window.fetch = async (url, options) => {
+                const answer = await real(url, options);
+                if (new URL(url).pathname !== '/cluster') return answer;
+                const cluster = await answer.json(), [member] = cluster.members;
+                member.raft = { problems: codes.map(code => ({ code, message: `member <${code}>` })) };
+                cluster.raft.conditions = codes.flatMap(code => [
+                  { code, status: 'problem', source: 'cluster', members: [], message: `cluster <${code}>` },
+                  { code, status: 'not_checked', source: 'member', members: [member.name], message: `<${code}>` }]);
+                return new Response(JSON.stringify(cluster), answer);
+              };
+            }
+            """);
+        await browser.UntilAsync("every code on the page", """
+            (text => codes.every(code => ['member', 'cluster', 'not checked:'].every(lead => text.includes(`${lead} <${code}>`))))(
+              document.body.innerText)
+            """);
+    }
 
     /// <summary>The browser reaches no node with PostgreSQL, and the witness under two addresses, as if there were two.</summary>
     private static async Task StayWithOneWitnessAsync(TestCluster cluster, Browser browser)

@@ -1,8 +1,7 @@
-using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 using Patroni.Raft.StateMachine.Values;
 
-namespace Patroni.Raft.StateMachine.Narrative;
+namespace Patroni.Raft.StateMachine.Members;
 
 /// <summary>The failover that follows unless the leader renews its lease again.</summary>
 /// <param name="Candidate">The member that is expected to win, judged by the latest reports; null when no member can be elected.</param>
