@@ -77,7 +77,7 @@ public sealed class EffectiveSettingsTests
                                        select $"{one.Name} comes from {shown} instead of {one.Source}"];
 
         var server = JsonSerializer.Deserialize<Dictionary<string, string[]>>((await node.SqlAsync(
-            "SELECT json_object_agg(lower(name), ARRAY[source, current_setting(name), setting]) FROM pg_settings"))!)!;
+            "SELECT json_object_agg(lower(name), ARRAY[source, current_setting(name), concat(setting, unit)]) FROM pg_settings"))!)!;
         foreach ((string name, string[] known) in server)
         {
             if (Regex.IsMatch(name, "^(primary_conninfo|primary_slot_name|recovery_target.*)$")) continue;

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.StateMachine.Conditions;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Ui;
