@@ -29,6 +29,23 @@ tests:
           - exp_labels: {severity: warning, scope: b}
             exp_annotations: {summary: The last verified restore of b is older than 32 days, description: "Run `patroni-raft backup verify`."}
 
+  - name: one recovery window stands still, one grows, and one cluster has no repository
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_backup_window_end_timestamp_seconds{scope="a",name="n1"}', values: '60x90'}
+      - {series: 'patroni_raft_backup_window_end_timestamp_seconds{scope="b",name="n1"}', values: '-901+60x90'}
+      - {series: 'patroni_raft_backup_window_end_timestamp_seconds{scope="b",name="n2"}', values: '0x90'}
+      - {series: 'patroni_raft_backup_window_end_timestamp_seconds{scope="c",name="n1"}', values: '0x90'}
+    alert_rule_test:
+      - {eval_time: 70m, alertname: PatroniRaftRecoveryWindowStale, exp_alerts: []}
+      - eval_time: 85m
+        alertname: PatroniRaftRecoveryWindowStale
+        exp_alerts:
+          - exp_labels: {severity: critical, scope: a}
+            exp_annotations:
+              summary: The recovery window of a ended more than an hour ago
+              description: "Later commits cannot be recovered, or the repository cannot be read. Run `patroni-raft backup list`."
+
   - name: a healthy cluster rings nobody
     interval: 15s
     input_series:

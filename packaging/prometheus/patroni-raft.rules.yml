@@ -148,6 +148,15 @@ groups:
           summary: The last backup of {{ $labels.scope }} is older than 8 days
           description: "Run `patroni-raft backup now`."
 
+      - alert: PatroniRaftRecoveryWindowStale
+        # The primary archives a commit and reads the window every 15 minutes, so the window of an idle cluster grows too.
+        expr: time() - max by (scope) (patroni_raft_backup_window_end_timestamp_seconds != 0) > 3600
+        for: 20m
+        labels: {severity: critical}
+        annotations:
+          summary: The recovery window of {{ $labels.scope }} ended more than an hour ago
+          description: "Later commits cannot be recovered, or the repository cannot be read. Run `patroni-raft backup list`."
+
       - alert: PatroniRaftRestoreUnverified
         expr: time() - max by (scope) (patroni_raft_backup_verified_timestamp_seconds != 0) > 32 * 86400
         labels: {severity: warning}

@@ -12,30 +12,35 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Agent.Backups;
 
-/// <summary>Starts the runs that <see cref="BackupRules"/> finds due, and executes those that this member owns. The HA loop never waits for it.</summary>
+/// <summary>Executes the orders of the <see cref="BackupTracker"/> and the operator's commands. The HA loop never waits for them.</summary>
 public sealed partial class BackupManager
 {
-    private const long AuditEveryMs = 900_000, InstallEveryMs = 10_000, SettleMs = 600_000, DoubtMs = 5_000;
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1), LogLimit = TimeSpan.FromSeconds(5), FetchLimit = TimeSpan.FromSeconds(20);
+    private const long InstallEveryMs = 10_000;
+    private static readonly TimeSpan LogLimit = TimeSpan.FromSeconds(5), FetchLimit = TimeSpan.FromSeconds(20);
 
     private readonly ConfigurationStore configuration;
     private readonly ReplicatedCluster cluster;
     private readonly Proposer proposer;
     private readonly Func<bool> isPrimary;
     private readonly ILogger log;
-    private volatile string progress = "";
-    private volatile bool isSurveyDue;
-    private (string? Repository, long AtMs) installed;
-    private Task auditing = Task.CompletedTask;
-    private long auditedMs = BootClock.NowMs;
-    private (string?, long?, TimelineId?) surveyed;
+    private readonly BackgroundJobs jobs;
+    private readonly BackgroundJob<Attempt> cleaning, installing, proposing, reading;
+    private readonly List<BackupOrder> orders = [];
+    private BackupTracker tracker = new();
+    private string? installed;
+    private volatile StartedWork? started;
 
     internal BackupManager(ConfigurationStore configuration, ReplicatedCluster cluster, Proposer proposer, RepositoryManager repositories,
         BackgroundJobs jobs, Func<bool> isPrimary, ILogger log)
     {
         (this.configuration, this.cluster, this.proposer, Repositories, this.isPrimary, this.log) =
             (configuration, cluster, proposer, repositories, isPrimary, log);
+        this.jobs = jobs;
         Monitor = new(configuration, cluster, repositories, jobs);
+        cleaning = jobs.Create<Attempt>("the cleanup after earlier backup runs");
+        installing = jobs.Create<Attempt>("the configuration of pgBackRest");
+        proposing = jobs.Create<Attempt>("the report of a backup run");
+        reading = jobs.Create<Attempt>("the reading of the backup repository");
     }
 
     /// <summary>What this member knows about the repository and the archiver while it is the primary.</summary>
@@ -44,11 +49,12 @@ public sealed partial class BackupManager
     /// <summary>The member's repositories.</summary>
     public RepositoryManager Repositories { get; }
 
+    /// <summary>Completes when the current work has ended, and has removed its processes and files.</summary>
+    internal Task WorkEnded => started?.Ended.Task ?? Task.CompletedTask;
+
     private ClusterState State => cluster.Current.State;
 
     private NodeName Self => configuration.Current.Name;
-
-    private VerifyJob Verification => new(Repositories.Settings, Path.Combine(Repositories.Named("").Home, "scratch"));
 
     /// <summary>For <c>doctor</c>: why this member could not restore from the archive, or null.</summary>
     public async Task<string?> CheckAsync(CancellationToken cancellation) =>
@@ -79,6 +85,7 @@ public sealed partial class BackupManager
         RepositorySurvey survey = await Monitor.SurveyAsync(tool, readsAllWal: false, cancellation);
         if (survey.DescribeRival(repository) is { } rival)
             throw new IOException($"{rival}, and an expiry could delete WAL that is needed; {BackupMonitor.LeaveRepository}");
+        if (survey.DescribeInherited(State.Settings.Backup) is { } inherited) throw new IOException(inherited);
         IReadOnlyList<StoredBackup> before = survey.Contents.Backups;
         long kept = keep ?? RetentionRules.Configured(State.Settings.Backup, before, DateTimeOffset.UtcNow);
         try
@@ -88,7 +95,8 @@ public sealed partial class BackupManager
         }
         finally
         {
-            isSurveyDue = true;
+            // An expiry that has failed can have deleted backups too.
+            await TryAsync(RefreshAsync, null, CancellationToken.None);
         }
     }
 
@@ -96,175 +104,104 @@ public sealed partial class BackupManager
         ? throw new IOException("the cluster has no repository; run 'patroni-raft backup setup'")
         : isPrimary() ? repository : throw new IOException($"{Self} is not the primary; repeat the command");
 
-    internal async Task RunAsync(CancellationToken cancellation)
+    /// <summary>Called in every turn of the HA loop.</summary>
+    internal void Turn(AppliedCluster applied, CancellationToken ending)
     {
-        bool isClean = false;
-        for (string reported = ""; !cancellation.IsCancellationRequested;)
+        if (!cleaning.IsRunning && cleaning.Last is null) Start(cleaning, 0, CleanAsync, ending);
+        if (applied is not { IsCurrent: true, State: var state }) return;
+        if (state.Settings.Backup.Repository is { } name
+            && Start(installing, name == installed ? InstallEveryMs : 0, stop => InstallAsync(name, stop), ending)) installed = name;
+        // The cleanup would kill the programs of a new run.
+        if (cleaning.IsRunning) return;
+        orders.Clear();
+        tracker = tracker.Step(new(state, Self, isPrimary(), BootClock.NowMs, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds())
         {
-            BackupState? seen = State.Backups;
-            try
-            {
-                if (!isClean)
+            IsProposing = proposing.IsRunning,
+            IsReading = reading.IsRunning,
+            ReadingFailed = reading.Last?.Value.Failure is not null,
+            Progress = started?.Work.Progress,
+            Result = started?.Job.Last?.Value,
+        }, orders);
+        foreach (BackupOrder order in orders) Execute(order, ending);
+    }
+
+    private void Execute(BackupOrder order, CancellationToken ending)
+    {
+        switch (order)
+        {
+            case BackupOrder.Propose proposal:
+                Start(proposing, 0, stop =>
                 {
-                    isClean = true;
-                    if (Directory.Exists(Repositories.Named("").Home)) BackupJob.KillLeftovers(Repositories.Settings);
-                    Verification.CleanUp();
-                }
-                if (seen is not null && await cluster.CatchUpAsync(Interval, cancellation)) await StepAsync(cancellation);
-            }
-            catch (Exception error) when (!cancellation.IsCancellationRequested)
-            {
-                if (ErrorText.Of(error) != reported) LogFailure(reported = ErrorText.Of(error));
-            }
-            await cluster.WaitForAsync(state => !ReferenceEquals(state.Backups, seen), seen is null ? TimeSpan.FromHours(1) : Interval, cancellation);
+                    if (proposal.KillsLeftovers) BackupJob.KillLeftovers(Repositories.Settings);
+                    return ProposeAsync(proposal.Command, stop);
+                }, ending);
+                break;
+            case BackupOrder.StartWork start:
+                StartWork(start.Run, ending);
+                break;
+            case BackupOrder.StopWork:
+                _ = started!.Stop.CancelAsync();
+                break;
+            case BackupOrder.Survey:
+                Start(reading, 0, RefreshAsync, ending);
+                break;
+            case BackupOrder.Audit:
+                Start(reading, 0, async stop =>
+                {
+                    await ArchiveAudit.ArchiveCommitAsync(Repositories.Settings, stop);
+                    await AuditAsync(readsAllWal: Monitor.Status?.Window is not [_, ..], stop);
+                }, ending);
+                break;
         }
     }
 
-    private async Task StepAsync(CancellationToken cancellation)
+    /// <summary>Each run has its own job, because the tracker abandons work that does not die.</summary>
+    private void StartWork(BackupRun run, CancellationToken ending)
     {
-        string? name = State.Settings.Backup.Repository;
-        if (name is not null && (name != installed.Repository || BootClock.NowMs - installed.AtMs > InstallEveryMs))
+        started?.Stop.Dispose();
+        StartedWork next = started = new(new(configuration, cluster, Repositories, Monitor, isPrimary, log),
+            jobs.Create<BackupRun>($"the {run.Title}"), CancellationTokenSource.CreateLinkedTokenSource(ending), new());
+        CancellationToken stop = next.Stop.Token;
+        next.Job.Start(0, async _ =>
         {
-            installed = (name, BootClock.NowMs);
-            BackupRepository repository = Repositories.Named(name);
-            await Repositories.InstallAsync(repository, cancellation);
-            // A fixed name for operators who run pgBackRest themselves.
-            DurableFile.WriteIfChanged(Path.Combine(repository.Home, "pgbackrest.conf"), File.ReadAllText(repository.ConfigFile));
-        }
-        ClusterState state = State;
-        if (state.Backups is not { } backups) return;
-        if (backups.Open is { } run)
-        {
-            if (run.Owner != Self) return;
-            if (run.Status == BackupStatus.Running)
-            {
-                BackupJob.KillLeftovers(Repositories.Settings);
-                await ProposeAsync(backups, run with { Status = BackupStatus.Interrupted, Detail = "the agent restarted or lost its quorum" }, cancellation);
-            }
-            else if (await ProposeAsync(backups, run = run with { Status = BackupStatus.Running }, cancellation))
-            {
-                await SuperviseAsync(run, cancellation);
-            }
-        }
-        else if (isPrimary() && BackupRules.Due(state, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()) is { } due)
-        {
-            await ProposeAsync(backups, due, cancellation);
-        }
-        else if (isPrimary() && name is not null && !state.IsStandbyCluster && auditing.IsCompleted)
-        {
-            // Only a backup, an expiry or a new primary makes it necessary to list the WAL from before the newest backup.
-            (string?, long?, TimelineId?) subject = (name, backups.LastBackup?.Id, state.LatestPromotion?.Timeline);
-            if (isSurveyDue || subject != surveyed)
-            {
-                (isSurveyDue, surveyed) = (false, subject);
-                auditing = Logged(RefreshAsync(cancellation));
-            }
-            else if (BootClock.NowMs - auditedMs > AuditEveryMs)
-            {
-                auditedMs = BootClock.NowMs;
-                auditing = Logged(AuditAsync(readsAllWal: Monitor.Status?.Window is null, cancellation));
-            }
-        }
-
-        Task Logged(Task task) =>
-            task.ContinueWith(ended => LogFailure(ErrorText.Of(ended.Exception!)), TaskContinuationOptions.OnlyOnFaulted);
+            BackupRun result = await next.Work.RunAsync(run, stop);
+            next.Ended.SetResult();
+            return result;
+        }, CancellationToken.None);
     }
 
-    /// <summary>Publishes the progress and the result, and kills the work when the run is no longer this member's.</summary>
-    private async Task SuperviseAsync(BackupRun run, CancellationToken cancellation)
-    {
-        progress = run.Detail;
-        long primaryMs = BootClock.NowMs;
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        Task<BackupRun> work = Task.Run(() => WorkAsync(run, ending.Token), CancellationToken.None);
-        while (!cancellation.IsCancellationRequested && State.Backups is { Open: { Status: BackupStatus.Running } open } backups
-            && (open.Id, open.Owner) == (run.Id, Self))
-        {
-            // A primary that is cut off cannot learn that the run has ended. A moment of doubt must not waste hours of work.
-            if (run.Target.IsValid || isPrimary()) primaryMs = BootClock.NowMs;
-            else if (BootClock.NowMs - primaryMs > DoubtMs) await ending.CancelAsync();
-            BackupRun? next = work.IsCompleted ? await work : progress != open.Detail ? open with { Detail = progress } : null;
-            if (next is not null && await ProposeAsync(backups, next, cancellation) && next.Status != BackupStatus.Running) break;
-            Task pause = Task.Delay(Interval, cancellation);
-            await Task.WhenAny(work.IsCompleted ? pause : work, pause);
-        }
-        await ending.CancelAsync();
-        // A process on a hung file system may not die, and must not keep the member from changing to another repository.
-        await Task.WhenAny(work, Task.Delay(run.IsBackup ? LogLimit : TimeSpan.FromMilliseconds(SettleMs), CancellationToken.None));
-    }
+    private bool Start(BackgroundJob<Attempt> job, long pauseMs, Func<CancellationToken, Task> work, CancellationToken ending) =>
+        job.Start(pauseMs, stop => TryAsync(work, job.Last?.Value, stop), ending);
 
-    private async Task<BackupRun> WorkAsync(BackupRun run, CancellationToken cancellation)
+    /// <summary>Logs a new failure. A broken repository is already a problem of the runs, the archiver and the rehearsals.</summary>
+    private async Task<Attempt> TryAsync(Func<CancellationToken, Task> work, Attempt? last, CancellationToken cancellation)
     {
+        string? failure = null;
         try
         {
-            if (Repositories.Settings.Repository is { } repository) await Repositories.InstallAsync(repository, cancellation);
-            await RemoveUnfinishedAsync(run);
-            if (!run.Target.IsValid) await AwaitArchivingAsync(run, cancellation);
-            var job = new BackupJob(Repositories.Settings, State.Settings.Backup, step => progress = step, LogOutput);
-            if (run.IsBackup)
-            {
-                string result = await job.TakeAsync(
-                    run, State.Config.Json, tool => Monitor.SurveyAsync(tool, readsAllWal: false, cancellation), cancellation);
-                return run with { Status = BackupStatus.Succeeded, Detail = result };
-            }
-            if (run.Target.IsValid) return await VerifyAsync(run, job, cancellation);
-            (Lsn target, string segment) = await job.ArchiveAsync(cancellation);
-            return run with { Status = BackupStatus.Requested, Owner = BackupRules.Verifier(State, Self), Target = target, Segment = segment };
+            await work(cancellation);
         }
-        catch (Exception error)
+        catch (Exception error) when (!cancellation.IsCancellationRequested)
         {
-            await RemoveUnfinishedAsync(run);
-            return cancellation.IsCancellationRequested || (!run.Target.IsValid && !isPrimary())
-                ? run with { Status = BackupStatus.Interrupted, Detail = $"{Self} stopped running as the primary" }
-                : run with { Status = BackupStatus.Failed, Detail = ErrorText.Of(error) };
+            failure = ErrorText.Of(error);
+            if (failure != last?.Failure) LogFailure(failure);
         }
+        return new(last?.Number + 1 ?? 0, failure);
     }
 
-    /// <summary>The remains of a backup can fill the repository, which stops archiving. A cancelled run cleans up too.</summary>
-    private async Task RemoveUnfinishedAsync(BackupRun run)
+    private Task CleanAsync(CancellationToken cancellation)
     {
-        if (!run.IsBackup || !isPrimary() || Repositories.Settings.Repository is not { } repository) return;
-        using var limit = new CancellationTokenSource(FetchLimit);
-        try
-        {
-            await UnfinishedBackups.RemoveAsync(repository, isPrimary, limit.Token);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException or OperationCanceledException)
-        {
-            LogFailure($"the remains of failed backups may still be in {repository.Location}, and the next backup tries again: {ErrorText.Of(error)}");
-        }
+        if (Directory.Exists(Repositories.Named("").Home)) BackupJob.KillLeftovers(Repositories.Settings);
+        Repositories.Verification.CleanUp();
+        return Task.CompletedTask;
     }
 
-    private async Task<BackupRun> VerifyAsync(BackupRun run, BackupJob job, CancellationToken cancellation)
+    private async Task InstallAsync(string name, CancellationToken cancellation)
     {
-        CustomBootstrap method = Repositories.Settings.Repository?.RestoreMethodFor("verify") ?? configuration.Current.Bootstrap.RestoreMethod
-            ?? throw new IOException($"the file of {Self} needs exactly one restore method under bootstrap; see docs/backup.md");
-        VerifyJob verification = Verification;
-        try
-        {
-            return await verification.RunAsync(run, job, State.Settings.Backup, method, LogOutput, cancellation);
-        }
-        finally
-        {
-            verification.CleanUp();
-        }
-    }
-
-    /// <summary>Waits for the states in which a run would fail although nothing is broken.</summary>
-    private async Task AwaitArchivingAsync(BackupRun run, CancellationToken cancellation)
-    {
-        for (long endMs = BootClock.NowMs + (State.Settings.Backup.StallTimeoutMs ?? SettleMs); ; await Task.Delay(Interval / 2, cancellation))
-        {
-            PostgresSettings settings = Repositories.Settings.In(isReplica: false);
-            string? awaited = configuration.Current.Postgresql!.Upgrade.AwaitedHook is not null ? "the archive to be prepared for the new major version"
-                : settings.Repository is not null && await ArchiveAudit.ShowAsync(settings, "archive_command", cancellation) != settings.Parameters["archive_command"]
-                    ? "PostgreSQL to load the new archive_command"
-                : BackupRules.AwaitsFormerWal(State, run) ? "the WAL of the former primary to be archived"
-                : null;
-            if (awaited is null) return;
-            progress = $"waiting for {awaited}";
-            if (BootClock.NowMs > endMs) throw new IOException($"gave up {progress}; 'patroni-raft list' shows the problems of the members");
-        }
+        BackupRepository repository = Repositories.Named(name);
+        await Repositories.InstallAsync(repository, cancellation);
+        // A fixed name for operators who run pgBackRest themselves.
+        DurableFile.WriteIfChanged(Path.Combine(repository.Home, "pgbackrest.conf"), File.ReadAllText(repository.ConfigFile));
     }
 
     /// <summary>Records a gap in the repository, which leads to a full backup.</summary>
@@ -274,34 +211,40 @@ public sealed partial class BackupManager
         if (state.Backups is not { } backups || Repositories.Settings.Repository is not { } repository) return null;
         PgBackRest tool = await Repositories.InstallAsync(repository, cancellation);
         RepositorySurvey? survey = isPrimary() && !state.IsStandbyCluster ? await Monitor.SurveyAsync(tool, readsAllWal, cancellation) : null;
+        // Until this cluster archives again, a rebuild would take the other cluster for its successor.
+        if (survey is { Archive: { } archive, Rivals: [.., var rival] } && !RivalRules.Proven(archive, archive.PathTo(rival)).Any())
+            await ArchiveAudit.ArchiveCommitAsync(Repositories.Settings, cancellation);
         if (survey is null || backups is not { FullDue: null, Open: null })
         {
             return (survey?.Contents ?? await tool.ReadAsync(cancellation)).Exists ? null
                 : throw new IOException(ArchiveAudit.NoStanza(repository));
         }
         string? gap = await ArchiveAudit.FindGapAsync(repository, survey, state, cancellation);
-        if (gap is not null)
-            await ProposeAsync(backups, new(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = gap }, cancellation);
+        if (gap is null) return null;
+        var audit = new BackupRun(BackupKind.Audit, BackupCause.Schedule, Self, BackupStatus.Unrestorable) { Detail = Limits.Brief(gap) };
+        await ProposeAsync(new(backups.Version, audit), cancellation);
         return gap;
     }
 
-    private async Task<bool> ProposeAsync(BackupState seen, BackupRun run, CancellationToken cancellation)
+    private async Task ProposeAsync(RecordBackup command, CancellationToken cancellation)
     {
         try
         {
-            var command = new RecordBackup(seen.Version, run with { Detail = Limits.Brief(run.Detail) });
             Outcome outcome = await proposer.ProposeAsync(proposer.NextId(), command, null, LogLimit, cancellation);
-            return await cluster.WaitForAsync(state => state.AppliedIndex >= outcome.Index, LogLimit, cancellation) is not null && outcome.IsAccepted;
+            await cluster.WaitForAsync(state => state.AppliedIndex >= outcome.Index, LogLimit, cancellation);
         }
         catch (Exception error) when (error is ClusterUnavailableException or OperationCanceledException)
         {
-            return false;
+            // The tracker or the next audit proposes the change again.
         }
     }
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Backup: {Reason}")]
     private partial void LogFailure(string reason);
 
-    [LoggerMessage(Level = LogLevel.Information, Message = "Backup output: {Line}")]
-    private partial void LogOutput(string line);
+    /// <summary>The number makes each result a new one, which wakes the HA loop.</summary>
+    private sealed record Attempt(long Number, string? Failure);
+
+    private sealed record StartedWork(
+        BackupWork Work, BackgroundJob<BackupRun> Job, CancellationTokenSource Stop, TaskCompletionSource Ended);
 }

@@ -5,6 +5,7 @@ using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Archiving;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.State;
 
 namespace Patroni.Raft.Agent.Backups;
@@ -30,6 +31,7 @@ public sealed class BackupMonitor(
 
     // A long backlog is a large directory, so the HA loop does not list it.
     private readonly BackgroundJob<DateTime?> oldestWaiting = jobs.Create<DateTime?>("the check of the unarchived WAL");
+    private readonly WindowReader windows = new();
     private readonly Lock publishing = new();
     private volatile RepositoryStatus? status;
     private long started, published;
@@ -85,11 +87,16 @@ public sealed class BackupMonitor(
             problems.Add(new(ProblemCodes.BackupSecondWriter, $"{rival}, so no backup expires, and a rebuild needs --timeline; {LeaveRepository}"));
         if (survey.Own is [{ HasPageErrors: true } damaged, ..])
             problems.Add(ChecksumProblem(survey, damaged, await DamagedRelations.DescribeAsync(settings, damaged.Label, cancellation)));
+        BackupSettings policy = State.Settings.Backup;
+        IReadOnlyList<StoredBackup> stored = survey.Contents.Backups;
+        if (survey.Rivals.IsEmpty && survey.DescribeInherited(policy) is { } inherited
+            && stored.Count(static backup => backup.IsFull) > RetentionRules.Configured(policy, stored, now))
+            problems.Add(new(ProblemCodes.BackupInherited, $"no backup expires, because {inherited}"));
+        IReadOnlyList<RecoveryInterval> found =
+            await windows.ReadAsync(settings, survey, readsAllWal ? stored : survey.Own.Take(1), cancellation);
         lock (publishing)
         {
-            IReadOnlyList<RecoveryInterval>? window = survey.Archive is not { } archive ? []
-                : readsAllWal ? RecoveryPlanner.Window(survey.Contents.Backups, archive, survey.Path)
-                : Extend(Status, survey, archive);
+            IReadOnlyList<RecoveryInterval>? window = readsAllWal ? found : Extend(Status, survey, found);
             // A later reading that lacks the older WAL must not keep the window unknown.
             if (number > published || (readsAllWal && status?.Window is null))
                 (published, status) = (number, new(tool.Repository.Name, now, survey, window, problems));
@@ -98,10 +105,10 @@ public sealed class BackupMonitor(
     }
 
     /// <summary>The window after a reading from the newest backup on. Only its end can have changed, unless the backups have.</summary>
-    private static RecoveryInterval[]? Extend(RepositoryStatus? known, RepositorySurvey survey, ArchiveInventory archive) =>
+    private static RecoveryInterval[]? Extend(RepositoryStatus? known, RepositorySurvey survey, IReadOnlyList<RecoveryInterval> found) =>
         known is { Window: [.., var last] window }
         && known.Survey.Own.Select(static backup => backup.Label).SequenceEqual(survey.Own.Select(static backup => backup.Label))
-        && RecoveryPlanner.Window(survey.Own.Take(1), archive, survey.Path) is [var newest]
+        && found is [.., var newest] && last.Start <= newest.Start && newest.Start <= last.End
             ? [.. window.SkipLast(1), last with { End = newest.End }]
             : null;
 

@@ -20,6 +20,8 @@ public sealed class RepositoryManager(ConfigurationStore configuration, Replicat
     /// <summary>The settings for the newest dynamic configuration, which PostgreSQL gets a moment later.</summary>
     internal PostgresSettings Settings => AgentSettings.ForPostgres(configuration.Current, State.Settings);
 
+    internal VerifyJob Verification => new(Settings, Path.Combine(Named("").Home, "scratch"));
+
     /// <summary>The repository with a name.</summary>
     public BackupRepository Named(string name) => new(name, configuration.Current.Raft.DataDirectory, configuration.Current.Scope);
 

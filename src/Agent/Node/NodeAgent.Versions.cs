@@ -28,7 +28,7 @@ public sealed partial class NodeAgent : IDriver
             parts.Alone.Release();
             parts.DisposeAsync().AsTask().GetAwaiter().GetResult();
             parts = next;
-            driver = new(next, Voter, Backups.Monitor, ended, driver.Snapshot);
+            driver = new(next, Voter, Backups, ended, driver.Snapshot);
             isAttached = false;
         }
         if (Attach() is { } problem) throw new IOException(problem);

@@ -61,7 +61,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         raft.HideSocket = new SocketHider(() => parts.Instance.Settings.DataDir).Set;
         Backups = new(configuration, cluster, Voter.Proposer, new(configuration, cluster, raft), Voter.Jobs,
             () => Snapshot.IsPrimary(BootClock.NowMs), loggers.CreateLogger<BackupManager>());
-        driver = new(parts, Voter, Backups.Monitor, ended, null);
+        driver = new(parts, Voter, Backups, ended, null);
     }
 
     /// <summary>The backups of this member.</summary>
@@ -93,12 +93,11 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
         }
         // An earlier agent may have died while the socket was hidden. The disk may hang, so nothing waits for this.
         _ = Task.Run(() => Voter.Raft.HideSocket(Voter.Self.Value, false));
-        Task backups = Task.Run(() => Backups.RunAsync(Voter.Ending));
         (int? code, Task work) = await DriveAsync(this, ended.Task, looksEnded.Task);
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
             await parts.Instance.Controller.FenceAsync(Fencing.Limit);
-        await EndAsync(Task.WhenAll(work, backups));
+        await EndAsync(Task.WhenAll(work, Backups.WorkEnded));
         // In a container everything ends with the agent, and an address would stay where nothing serves it.
         await parts.Callbacks.FinishAsync(EndLimit);
         parts.Owner.End(parts.Instance.Controller.VerifyStopped() is not null);

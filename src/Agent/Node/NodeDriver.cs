@@ -17,11 +17,11 @@ namespace Patroni.Raft.Agent.Node;
 /// <summary>The driver of the core: it shows the core what there is, and has <see cref="NodeParts"/> do what the core says, in that order.</summary>
 /// <param name="parts">What observes and acts.</param>
 /// <param name="voter">The node.</param>
-/// <param name="backups">Knows the problems of the backups.</param>
+/// <param name="backups">Runs the backups, and knows their problems.</param>
 /// <param name="ended">Gets the exit code, when the core has decided that the agent ends.</param>
 /// <param name="former">The last snapshot of the driver that this one replaces, or null.</param>
 internal sealed partial class NodeDriver(
-    NodeParts parts, Voter voter, BackupMonitor backups, TaskCompletionSource<int> ended, NodeSnapshot? former) : IDriver
+    NodeParts parts, Voter voter, BackupManager backups, TaskCompletionSource<int> ended, NodeSnapshot? former) : IDriver
 {
     private readonly NodeLook look = new(parts, voter);
     private readonly NodeStatus status = new(parts, voter, parts.Log, former);
@@ -58,7 +58,7 @@ internal sealed partial class NodeDriver(
 
         NodeObservation world = look.Take(applied, seen, core.UpstreamOf(applied.State, seen.Sender), now);
         bool archives = (seen.Status ?? seen.Last)?.Archiver is not null;
-        NodeOutput output = core.Step(world with { Report = backups.AddProblems(world.Report, archives, voter.Ending) });
+        NodeOutput output = core.Step(world with { Report = backups.Monitor.AddProblems(world.Report, archives, voter.Ending) });
         (NodeView view, Decision decision) = (output.View!, output.Decision!);
         status.Tell(decision, view, State.Lease.Keeper.IsInDoubt);
         if (parts.Instance.Group.Length == 0 && voter.Raft.ClusterId != Guid.Empty) parts.Instance.Group = voter.Raft.ClusterId.ToString();
@@ -67,6 +67,7 @@ internal sealed partial class NodeDriver(
         parts.Remote.WatchSender(view, seen);
         parts.Looks.AwaitLastWal(view.State, seen);
         status.Publish(output, State, seen, look.ServerVersion);
+        backups.Turn(applied, voter.Ending);
         // The answer follows the published snapshot, so that the client's next request sees the result.
         if (parts.Requests.Tracker.IsRestarting && parts.IsFresh(seen)) SettleRestart(Snapshot);
         // The last moment at which the watchdog may be kept alive: the machine then has until the very end of the lease.

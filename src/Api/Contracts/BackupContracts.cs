@@ -31,7 +31,7 @@ public sealed record StoredBackupInfo(
     [Doc("Whether the backup has pages with invalid checksums.")] bool HasPageErrors);
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>
-public sealed record RecoveryPeriod(long StartUnixMs, [Doc("When the last WAL of the period was archived.")] long EndUnixMs);
+public sealed record RecoveryPeriod(long StartUnixMs, [Doc("Just before the last archived commit of the period.")] long EndUnixMs);
 
 /// <summary>A problem of the backups.</summary>
 public sealed record BackupProblem(string Code, string Message);

@@ -16,6 +16,8 @@ internal sealed class BackupMetrics(IMetricFactory make)
         "On the primary: Unix time from which recovery to any time is possible, up to the end of the window. 0 if unknown.");
     private readonly Gauge windowEnd = make.CreateGauge("patroni_raft_backup_window_end_timestamp_seconds",
         "On the primary: Unix time of the end of the recovery window, as of the last reading of the repository. 0 if unknown.");
+    private readonly Gauge stored = make.CreateGauge("patroni_raft_backup_stored_bytes",
+        "On the primary: size of each backup's own files in the repository.", labelNames: ["backup"]);
     private readonly Gauge waiting = make.CreateGauge("patroni_raft_archive_waiting_seconds",
         "On the primary: seconds that the oldest complete WAL file has been waiting for the archiver.");
 
@@ -24,6 +26,8 @@ internal sealed class BackupMetrics(IMetricFactory make)
         RecoveryInterval? window = monitor?.Status?.Window is [.., var newest] ? newest : null;
         windowStart.Set(window?.Start.ToUnixTimeSeconds() ?? 0);
         windowEnd.Set(window?.End.ToUnixTimeSeconds() ?? 0);
+        foreach (string[] labels in stored.GetAllLabelValues().ToArray()) stored.RemoveLabelled(labels);
+        foreach (StoredBackup one in monitor?.Status?.Survey.Contents.Backups ?? []) stored.WithLabels(one.Label).Set(one.StoredBytes);
         waiting.Set(monitor?.WaitingMs / 1000 ?? 0);
         BackupRun? restore = state.Backups?.LastVerified;
         backup.Set(state.Backups?.LastBackup?.ChangedUnixMs / 1000 ?? 0);

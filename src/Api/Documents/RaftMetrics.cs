@@ -109,7 +109,7 @@ internal sealed class RaftMetrics
         recentFailovers = make.CreateGauge("patroni_raft_recent_failovers",
             "Unplanned losses of the leader within the last hour. Switchovers, manual failovers and clean shutdowns do not count.");
         noBackups = make.CreateGauge("patroni_raft_no_backups",
-            "Value is 1 while archive_mode is on, but WAL is discarded and no backups are set up, as after init --production. 0 otherwise.");
+            "Value is 1 while a cluster from init --production archives no WAL, and no backups are set up. 0 otherwise.");
         archivingFails = make.CreateGauge("patroni_raft_archiving_fails",
             "Value is 1 while archive_command fails on this primary, or has archived none of the waiting WAL files for a minute, 0 otherwise.");
         backups = new(make);
@@ -235,7 +235,8 @@ internal sealed class RaftMetrics
             SetVolumes(snapshot);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             recentFailovers.Set(Failovers.InLastHour(snapshot.State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
-            noBackups.Set(BackupHealth.AwaitsSetup(snapshot.State) ? 1 : 0);
+            bool discardsWal = snapshot is { Report.Role: PostgresRole.Primary, Postgres: { Archiver: null or { Discards: true } } };
+            noBackups.Set(BackupHealth.AwaitsSetup(snapshot.State, discardsWal) ? 1 : 0);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             archiveBacklog.Set(snapshot.ArchiveBacklog);
             noCandidate.Set(Takeover.Problem(snapshot.State) is null ? 0 : 1);

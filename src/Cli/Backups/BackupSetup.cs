@@ -107,9 +107,12 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         }
         return user.Run(() =>
         {
-            if (former is not null && DurableFile.ReadOrNull(former.OptionsFile) == choice.Text) return former;
+            string? present = former?.Location == choice.Location ? DurableFile.ReadOrNull(former.OptionsFile) : null;
+            // A repository in use keeps its defaults, also when its credentials change.
+            string text = present is null || new SharedOptions(present).IsParallel ? SharedOptions.ParallelMark + choice.Text : choice.Text;
+            if (text == present) return former!;
             var repository = new BackupRepository($"{choice.Location}#{RandomNumberGenerator.GetHexString(8, true)}", node.Raft.DataDirectory, node.Scope);
-            new PgBackRest(repository).SaveOptions(choice.Text);
+            new PgBackRest(repository).SaveOptions(text);
             return repository;
         });
     }
@@ -119,13 +122,16 @@ internal sealed class BackupSetup(ClusterClient cluster, NodeConfiguration node,
         : $"Schedules in UTC, from the newest backup: differential {inherited.Schedule ?? "never"}, full {inherited.FullSchedule ?? "never"}, "
             + $"verification {inherited.VerifySchedule ?? "never"}.";
 
-    private static bool IsEncrypted(string? options) => options?.Contains("repo1-cipher-pass=", StringComparison.Ordinal) == true;
+    private static bool IsEncrypted(string? options) => new SharedOptions(options ?? "").IsEncrypted;
 
     private static SettingMap Change(DynamicConfiguration settings, BackupRepository repository, BackupPolicy policy)
     {
         SettingMap backup = Map(("repository", Text(repository.Name)), ("retention", new SettingScalar($"{policy.Retention}", SettingScalarKind.Number)));
         if (policy.RetentionDays is { } days) backup = backup.With("retention_days", new SettingScalar($"{days}", SettingScalarKind.Number));
         if (settings.Backup.IsDisabled) backup = backup.With("disabled", new SettingNull());
+        // The confirmation was about the former location.
+        if (settings.Backup is { ExpiresInherited: true, Repository: { } former } && (repository with { Name = former }).Location != repository.Location)
+            backup = backup.With("expire_inherited", new SettingNull());
         if (settings.Backup.IsOn) return Map(("backup", backup));
         foreach ((string key, string? schedule) in
             new[] { ("schedule", policy.Schedule), ("full_schedule", policy.FullSchedule), ("verify_schedule", policy.VerifySchedule) })

@@ -57,7 +57,7 @@ internal sealed class RepositorySource(RecoveryChoice choice, string scope, Agen
         var tool = new PgBackRest(repository);
         try
         {
-            tool.SaveOptions(choice.Repository.Text);
+            tool.SaveOptions(SharedOptions.ParallelMark + choice.Repository.Text);
             tool.Configure(repository.Home);
             await tool.CheckAsync(cancellation);
             RepositoryContents contents = await tool.ReadAsync(cancellation);

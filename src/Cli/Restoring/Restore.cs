@@ -40,7 +40,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     public string? Backup { get; init; }
 
     /// <summary>Restores beside the data in use, which nobody notices.</summary>
-    public async Task BeginAsync(RecoveryTarget target, string? name, CancellationToken cancellation)
+    public async Task BeginAsync(RecoveryTarget target, string? name, bool isCheck, CancellationToken cancellation)
     {
         await RequirePrimaryAsync(cancellation);
         if (copy.Note is { IsFilled: false } other && copy.IsBusy)
@@ -66,11 +66,32 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
             throw new CliException(unplanned!);
         }
 
-        if (repository is not null) plan = await ChooseBackupsAsync(repository, plan, cancellation);
+        if (repository is not null)
+        {
+            RepositorySurvey survey = await AskPostgresAsync(() =>
+                RepositorySurvey.TakeAsync(settings, new(repository), readsAllWal: isCheck, cancellation));
+            // The primary's history lacks a timeline if a later restore went back beyond its beginning.
+            if (Timeline is null && survey.AbandonedAt(target.Time) is { } abandoned)
+            {
+                (plan, unplanned) = await AskPostgresAsync(() => copy.PlanAsync(target, abandoned, ends, cancellation));
+            }
+
+            plan = ChooseBackups(survey.Contents.Backups, plan ?? throw new CliException(unplanned!));
+            if (isCheck) await WalCheck.RunAsync(settings, survey, plan, terminal, cancellation);
+        }
+
         terminal.Output.WriteLine(
             $"Cluster {settings.Scope} as of {target} will be restored into {copy.DataDir}, "
             + $"using {(repository is null ? "bootstrap." + method.Name : $"the backup {plan.Backups[0].Label} in {repository.Location}")}.");
         terminal.Output.WriteLine("PostgreSQL keeps running. The cluster does not change until you run 'restore --accept'.");
+        if (isCheck)
+        {
+            if (repository is null) terminal.Error.WriteLine($"Warning: The backups and the WAL of bootstrap.{method.Name} were not checked.");
+            if (copy.Note is { } present) terminal.Output.WriteLine($"The restore would replace the copy as of {present.Target}.");
+            terminal.Output.WriteLine("The restore can start. Nothing has changed.");
+            return;
+        }
+
         Confirm("Start the restore?");
         using var interrupted = new CancellationTokenSource();
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal =>
@@ -152,7 +173,7 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
         terminal.Output.WriteLine($"  {copy.PsqlCommand(note)}");
         if (note.Timeline.IsKnown)
         {
-            terminal.Output.WriteLine($"Recovery followed timeline {note.Timeline}.");
+            terminal.Output.WriteLine($"Recovery followed timeline {note.Timeline}. The copy lacks all later commits of the cluster.");
         }
 
         terminal.Output.WriteLine("Then choose:");
@@ -259,9 +280,8 @@ internal sealed class Restore(ClusterClient cluster, NodeConfiguration node, Pos
     }
 
     /// <summary>A restore can take hours, and the repository already knows which backups lead to the target.</summary>
-    private async Task<RecoveryPlan> ChooseBackupsAsync(BackupRepository repository, RecoveryPlan plan, CancellationToken cancellation)
+    private RecoveryPlan ChooseBackups(IReadOnlyList<StoredBackup> stored, RecoveryPlan plan)
     {
-        IReadOnlyList<StoredBackup> stored = (await new PgBackRest(repository).ReadAsync(cancellation)).Backups;
         var request = new RecoveryRequest(new[] { plan.Target.Time, BackupBefore }.Min(), Backup: Backup);
         if (copy.WhyOtherVersion(RecoveryPlanner.Newest(stored, request)?.Major) is { } mismatch) throw new CliException(mismatch);
         plan = plan with { Backups = copy.CandidatesIn(stored, plan, request) };

@@ -48,7 +48,7 @@ internal static class RestoreVerb
         };
         var force = ClusterVerb.Force();
         var check = OperationDisplay.Check();
-        check.Description = "With --accept: check the preconditions, print the plan and change nothing";
+        check.Description = "With a target or --accept: check the preconditions, print the plan and change nothing";
         var command = new Command("restore", "Run a point-in-time recovery of the cluster, on the primary's machine")
             { to, named, latest, timeline, before, backup, accept, cancel, method, name, force, check };
         command.Validators.Add(result =>
@@ -70,9 +70,9 @@ internal static class RestoreVerb
             {
                 result.AddError("--backup requires --to, --to-name or --latest.");
             }
-            else if (Given(check) > Given(accept))
+            else if (Given(check) > Given(to, named, latest, accept))
             {
-                result.AddError("--check requires --accept.");
+                result.AddError("--check requires --to, --to-name, --latest or --accept.");
             }
         });
         root.Subcommands.Add(command);
@@ -95,7 +95,7 @@ internal static class RestoreVerb
                 : parsed.GetValue(latest) ? RecoveryTarget.Latest : null;
             try
             {
-                await (target is not null ? restore.BeginAsync(target, parsed.GetValue(method), stop)
+                await (target is not null ? restore.BeginAsync(target, parsed.GetValue(method), parsed.GetValue(check), stop)
                     : parsed.GetValue(accept) ? restore.AcceptAsync(parsed.GetValue(check), stop)
                     : parsed.GetValue(cancel) ? restore.CancelAsync()
                     : restore.TellAsync(stop));

@@ -31,7 +31,7 @@ public sealed class ArchiveCall : IDisposable
 
     private string Staged => Path.Combine(directory, name);
 
-    private string Fetched => Path.Combine(directory, "fetched", name);
+    internal string Fetched => Path.Combine(directory, "fetched", name);
 
     /// <summary>The results of successful calls: the file that holds the result, and the archived file's name.</summary>
     public static IEnumerable<(string Result, string Name)> Successes(WalBacklog backlog) => !Directory.Exists(backlog.Home) ? []

@@ -29,7 +29,7 @@ public sealed partial class RunningCalls(string dataDir, string guardDirectory)
             File.WriteAllText(request, name.Value);
     }
 
-    /// <summary>The files for which a command runs.</summary>
+    /// <summary>The files for which a command runs, and a description of pgBackRest's asynchronous process.</summary>
     public HashSet<string> Find()
     {
         HashSet<string> names = [];
@@ -39,6 +39,8 @@ public sealed partial class RunningCalls(string dataDir, string guardDirectory)
         for (int pid; (pid = table.Next()) > 0;)
         {
             if (!mark.IsOn(pid) || ProcFs.CommandLineOf(pid) is not { } line || Archiver.HasTitle(line)) continue;
+            // This process outlives the command that started it, and reads further files from pg_wal.
+            if (line.Contains("\0archive-push:async\0", StringComparison.Ordinal)) names.Add("its asynchronous uploads");
             if (FileName().Match(line) is not { Success: true } name) continue;
             names.Add(name.Value);
             // system(3) starts this shell. The success of one of its children would prove nothing.

@@ -7,9 +7,23 @@ using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Backups;
 
-/// <summary>Compares the archive with the WAL that PostgreSQL believes to be archived. Changes nothing.</summary>
+/// <summary>Compares the archive with the WAL that PostgreSQL believes to be archived.</summary>
 public static class ArchiveAudit
 {
+    private static readonly TimeSpan CommitWait = TimeSpan.FromSeconds(10);
+
+    /// <summary>
+    /// On the primary: commits an empty transaction, and gives the archiver a moment to archive it. That extends the
+    /// recovery window of an idle cluster, and shows a copy that the cluster is alive. A slow or failing archiver has
+    /// its own problem codes.
+    /// </summary>
+    public static async Task ArchiveCommitAsync(PostgresSettings settings, CancellationToken cancellation)
+    {
+        // Further segments would only fill the disk.
+        if (DateTime.UtcNow - new ArchiveStatus(settings.DataDir).WaitingSince() > TimeSpan.FromMinutes(1)) return;
+        await new RestoredCopy(settings) { Limit = new("archive_command", CommitWait) }.ArchiveAsync(cancellation);
+    }
+
     /// <summary>The message for a repository without the cluster's stanza.</summary>
     public static string NoStanza(BackupRepository repository) =>
         $"{repository.Location} has no stanza {repository.Stanza}; mount the repository, or run 'patroni-raft backup setup' again if it was emptied";

@@ -65,6 +65,9 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
             $"--annotation={RepositoryContents.SegmentKey}={ParameterTranslation.SegmentBytesOf(settings.DataDir)}",
             .. config.Length > LongestAnnotation ? [] : (string[])[$"--annotation={RepositoryContents.ConfigurationKey}={config}"],
             .. isExtra ? (string[])[$"--annotation={RepositoryContents.ExtraKey}={NameText.Words(run.Cause)}"] : [],
+            .. before.Path.LastRebuild?.Began is { } rebuilt
+                ? (string[])[$"--annotation={RepositoryContents.RebuiltKey}={rebuilt.ToUnixTimeSeconds()}"]
+                : [],
             "--log-level-console=detail", "backup",
         ]);
         await tool.RunAsync(spec with { Environment = variables, WritesTo = MarkOf(settings) }, line =>
@@ -77,15 +80,20 @@ public sealed partial class BackupJob(PostgresSettings settings, BackupSettings 
         if (after.Own is not [var newest, ..]) throw new IOException("the repository does not list the new backup");
         IReadOnlyList<StoredBackup> all = after.Contents.Backups;
         // pgBackRest would count the backups of both clusters, and delete the WAL of the cluster with the lower timeline.
-        string? rival = after.DescribeRival(repository);
-        if (rival is null && tool.ExpiresAfterBackups)
+        string? hold = after.DescribeRival(repository) ?? after.DescribeInherited(backup);
+        if (hold is null && tool.ExpiresAfterBackups)
         {
             long kept = RetentionRules.Configured(backup, all, DateTimeOffset.UtcNow);
             all = await BackupExpiry.RunAsync(tool, all, kept, releasesClean: false, cancellation);
         }
+        // A recovery to a time needs a later commit, which an idle cluster would lack.
+        Begin("archiving the first commit after the backup");
+        double remainingMs = (newest.EarliestTarget - DateTimeOffset.UtcNow).TotalMilliseconds;
+        await Task.Delay(TimeSpan.FromMilliseconds(Math.Clamp(remainingMs, 0, 1000) + 10), cancellation);
+        await ArchiveAudit.ArchiveCommitAsync(settings, cancellation);
         return $"{newest.Label}, {newest.Bytes >> 20} MiB; the oldest backup is from {TimeText.Utc(all[0].Ended)}"
             + (newest.HasPageErrors ? ". Warning: pages with invalid checksums were copied; see 'patroni-raft backup list'" : "")
-            + (rival is null ? "" : $". Warning: no backup was expired, because {rival}");
+            + (hold is null ? "" : $". Warning: no backup was expired, because {hold}");
     }
 
     /// <summary>Archives all WAL up to now. Returns a position before the last record, and the last segment.</summary>

@@ -14,10 +14,6 @@ public sealed partial class PgBackRest(BackupRepository repository)
     private const string Manifest = "backup.manifest";
     private static readonly Version Oldest = new(2, 41);
 
-    // With resume, a new primary could continue a backup to which the old primary still writes.
-    private static readonly string[] Defaults =
-        ["start-fast=y", "resume=n", "repo1-bundle=y", "compress-type=lz4", "archive-timeout=600", "log-level-file=off", "log-timestamp=n"];
-
     private static readonly string[] UsedCommands = ["archive-push", "archive-get", "backup", "expire", "restore"];
 
     /// <summary>The limit of each call. pgBackRest itself retries a request to S3 for up to two minutes.</summary>
@@ -27,14 +23,14 @@ public sealed partial class PgBackRest(BackupRepository repository)
     public BackupRepository Repository => repository;
 
     /// <summary>False if the operator has set <c>expire-auto=n</c>, so that only <c>backup expire</c> deletes backups.</summary>
-    public bool ExpiresAfterBackups => !Options.Contains("expire-auto=n");
+    public bool ExpiresAfterBackups => Options.Get("expire-auto", "backup") != "n";
 
-    private string[] Options => File.ReadAllLines(repository.OptionsFile);
+    private SharedOptions Options => new(File.ReadAllText(repository.OptionsFile));
 
     /// <summary>Whether an option holds a credential.</summary>
     public static bool IsSecret(string name) => SecretName().IsMatch(name);
 
-    /// <summary>Stores the shared options: lines of the form <c>name=value</c>, and then the sections of single commands.</summary>
+    /// <summary>Stores the text of the <see cref="SharedOptions"/>.</summary>
     public void SaveOptions(string text)
     {
         StateDirectory.Create(repository.Home);
@@ -44,8 +40,11 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Generates the member's configuration and restore script from the shared options.</summary>
     public void Configure(string dataDir)
     {
-        string[] global = [.. Options.TakeWhile(static line => !line.StartsWith('['))];
-        string[] options = [.. global, .. Defaults, $"lock-path={repository.Home}/lock", $"spool-path={repository.Home}/spool"];
+        SharedOptions options = Options;
+        // An asynchronous process of a former repository must neither block nor acknowledge the WAL of this one.
+        string own = options.IsParallel ? $"-{repository.FileNumber:x16}" : "";
+        string sections = options.Render(
+            new("", "lock-path", $"{repository.Home}/lock{own}"), new("", "spool-path", $"{repository.Home}/spool{own}"));
         // The agent chooses the timeline afterwards, so pgBackRest must not judge the backup by the newest timeline.
         DurableFile.WriteIfChanged(repository.RestoreScript, $$"""
             time= tablespaces= label= reset=
@@ -69,9 +68,7 @@ public sealed partial class PgBackRest(BackupRepository repository)
             """);
         DurableFile.WriteIfChanged(repository.ConfigFile, $"""
             # Generated. To change an option, run 'patroni-raft backup setup' again.
-            [global]
-            {string.Join('\n', options.DistinctBy(static line => line.Split('=')[0]).Concat(Options.Skip(global.Length)))}
-
+            {sections}
             [{repository.Stanza}]
             pg1-path={dataDir.TrimEnd('/')}
 
@@ -99,14 +96,24 @@ public sealed partial class PgBackRest(BackupRepository repository)
     /// <summary>Checks the spool directories that the operator has chosen. Only asynchronous archiving would try them.</summary>
     public void CheckSpool()
     {
-        foreach (string path in Options.Select(static line => line.Split('=', 2)).Where(static option => option is ["spool-path", _])
-            .Select(static option => option[1]))
+        foreach ((_, _, string path) in Options.All.Where(static option => option.Name == "spool-path"))
         {
             string existing = path;
             while (!Path.Exists(existing) && Path.GetDirectoryName(existing) is { } parent) existing = parent;
             if (DirectoryAccess.WhyNotWritten(existing) is { } problem)
                 throw new IOException($"spool-path {path} cannot be used: {problem}; create the directory, or remove the option");
         }
+    }
+
+    /// <summary>
+    /// Deletes the acknowledgments of asynchronous archiving. After a change of the major version, other WAL can have
+    /// the same names, and pgBackRest would report that WAL as archived.
+    /// </summary>
+    public void ClearSpool()
+    {
+        string spool = new SharedOptions(File.ReadAllText(repository.ConfigFile)).Get("spool-path", "archive-push")!;
+        string directory = Path.Combine(spool, "archive", repository.Stanza, "out");
+        if (Directory.Exists(directory)) Array.ForEach(Directory.GetFiles(directory, "*.ok"), File.Delete);
     }
 
     /// <summary>Reads the cluster's stanza, or another one.</summary>
@@ -140,10 +147,9 @@ public sealed partial class PgBackRest(BackupRepository repository)
         RunAsync(Spec(arguments, stanza), null, cancellation);
 
     /// <summary>Makes one line of a text, without the credentials. An S3 server can repeat the access key in an error.</summary>
-    public string Mask(string text) => Options.Select(static line => line.Split('=', 2))
-        .Where(static option => option is [var name, [_, ..]] && IsSecret(name))
+    public string Mask(string text) => Options.All.Where(static option => option.Value.Length > 0 && IsSecret(option.Name))
         .Aggregate(string.Join(' ', text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Take(3)),
-            static (masked, option) => masked.Replace(option[1], "***", StringComparison.Ordinal)).TrimEnd('.');
+            static (masked, option) => masked.Replace(option.Value, "***", StringComparison.Ordinal)).TrimEnd('.');
 
     internal ChildSpec Spec(string[] arguments, string? stanza = null) =>
         ChildSpec.OfUser(BackupRepository.Program, [$"--config={repository.ConfigFile}", $"--stanza={stanza ?? repository.Stanza}", .. arguments]) with

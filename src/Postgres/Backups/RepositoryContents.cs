@@ -13,7 +13,7 @@ namespace Patroni.Raft.Postgres.Backups;
 public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup> Backups, IReadOnlyList<StoredArchive> Archives)
 {
     internal const string ConfigurationKey = "patroni-raft-config", SegmentKey = "patroni-raft-segment-size", ExtraKey = "patroni-raft-extra";
-    internal const string MemberKey = "patroni-raft-member";
+    internal const string MemberKey = "patroni-raft-member", RebuiltKey = "patroni-raft-rebuilt";
     private const int Unreadable = 99, UsualSegmentBytes = 1 << 24;
 
     /// <summary>False if pgBackRest reports that no process on this host holds the backup lock.</summary>
@@ -71,6 +71,7 @@ public sealed record RepositoryContents(bool Exists, IReadOnlyList<StoredBackup>
             IsFull = backup.GetProperty("type").ValueEquals("full"),
             IsExtra = Note(ExtraKey) is not null,
             Member = Note(MemberKey),
+            ClusterRebuilt = uint.TryParse(Note(RebuiltKey), out uint seconds) ? DateTimeOffset.FromUnixTimeSeconds(seconds) : null,
             DamagedFiles = backup.TryGetProperty("error-list", out JsonElement files) && files.ValueKind == JsonValueKind.Array
                 ? [.. files.EnumerateArray().Select(static file => file.GetString()!)]
                 : [],

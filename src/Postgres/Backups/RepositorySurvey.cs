@@ -3,6 +3,7 @@ using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Provisioning;
 using Patroni.Raft.Postgres.Status;
 using Patroni.Raft.StateMachine.Backups;
+using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Values;
 
 namespace Patroni.Raft.Postgres.Backups;
@@ -27,6 +28,17 @@ public sealed record RepositorySurvey(
     public string? DescribeRival(BackupRepository repository) => Rivals is [.., var newest]
         ? $"another cluster with the same database has archived timeline {newest} to {repository.Location}"
         : null;
+
+    /// <summary>Why no backup may expire in a rebuilt cluster, with the next step; or null.</summary>
+    public string? DescribeInherited(BackupSettings settings) =>
+        settings.ExpiresInherited || !RetentionRules.HasInherited(Contents.Backups, Path, Archive?.Id) ? null
+            : "the repository has backups of the cluster from which this one was built; "
+                + "if that cluster is gone, run 'patroni-raft edit-config --set backup.expire_inherited=true'";
+
+    /// <summary>The timeline to follow for a time, if the primary's history lacks that timeline. Otherwise null.</summary>
+    public TimelineId? AbandonedAt(DateTimeOffset? time) => Archive is null ? null
+        : RecoveryWindow.Periods(Own.Reverse(), Archive, Path).Skip(1)
+            .FirstOrDefault(period => period.Start <= time && time < period.End && !Path.Has(period.Path.Timeline))?.Path.Timeline;
 
     /// <summary>Reads the repository.</summary>
     /// <param name="settings">A running primary.</param>

@@ -44,6 +44,7 @@ public sealed class VerifyJob(PostgresSettings settings, string markFile)
             return run with { Status = BackupStatus.Unrestorable, Detail = tool?.Mask(problem) ?? $"the cause is in the agent's log on {settings.Name}" };
         }
         string result = $"restored {(plan.Backups is [var used] ? used.Label + " " : "")}and replayed to {run.Target} in {TimeText.Span(BootClock.NowMs - startedMs)}";
+        if (await copy.LastTransactionAsync(copy.Note!, cancellation) is { Length: > 0 } last) result += $"; the last transaction is from {last}";
         if (backup.VerifyCommand is { } check)
         {
             // The command is idle while the server works for it, so it has no limit.

@@ -15,7 +15,7 @@ public static class RepositoryRehearsal
     /// <summary>The directory of the cluster's archive if the repository is a mounted file system; null otherwise, or if that is not known.</summary>
     public static string? ArchiveDirectory(BackupRepository repository) =>
         repository.Location.StartsWith('/') && DurableFile.TryRead(repository.OptionsFile) is { } options
-        && !options.Split('\n').Any(static line => line.Split('=', 2) is ["repo1-host", _] or ["repo1-type", not ("posix" or "cifs")])
+        && new SharedOptions(options).IsMounted
             ? Path.Combine(repository.Location, "archive", repository.Stanza)
             : null;
 

@@ -126,7 +126,9 @@ internal sealed class StatusSession : IAsyncDisposable
     {
         await using NpgsqlCommand command = new(ArchiverStatus.Query, connection);
         await using NpgsqlDataReader reader = await command.ExecuteReaderAsync(cancellation);
-        return await reader.ReadAsync(cancellation) ? new(reader.GetInt64(0), reader.GetBoolean(1)) { ArchivesAlone = reader.GetBoolean(2) } : null;
+        return await reader.ReadAsync(cancellation)
+            ? new(reader.GetInt64(0), reader.GetBoolean(1)) { ArchivesAlone = reader.GetBoolean(2), Discards = reader.GetBoolean(3) }
+            : null;
     }
 
     private async Task<OpenTransactions> ReadTransactionsAsync(CancellationToken cancellation)

@@ -17,6 +17,7 @@ public static class UpgradeFollowUp
         {
             var tool = new PgBackRest(repository);
             tool.Configure(settings.DataDir);
+            tool.ClearSpool();
             if (isPrimary) await tool.RunAsync(["--no-online", "stanza-upgrade"], cancellation);
         }
         string[] arguments = [$"--scope={settings.Scope}", $"--role={(isPrimary ? "primary" : "replica")}", $"--old-version={change.From}",

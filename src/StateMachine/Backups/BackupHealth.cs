@@ -22,18 +22,26 @@ public static class BackupHealth
     public static IEnumerable<MemberProblem> Problems(ClusterState state, long unixMs) =>
     [
         .. OfRecord(state, unixMs),
-        .. Reported(state).Where(static problem => problem.Code is ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum),
+        .. Reported(state).Where(static problem =>
+            problem.Code is ProblemCodes.BackupSecondWriter or ProblemCodes.BackupChecksum or ProblemCodes.BackupInherited),
     ];
 
     /// <summary>The problems that follow from the Raft log alone.</summary>
     public static IEnumerable<MemberProblem> OfRecord(ClusterState state, long unixMs) =>
         Stopped(state) is { } stopped ? [stopped] : OfRuns(state, unixMs);
 
-    /// <summary>Whether archiving is prepared, as <c>init --production</c> leaves it, but no backups were set up or declined.</summary>
-    public static bool AwaitsSetup(ClusterState state) =>
-        state is { IsStandbyCluster: false, Settings: { Backup: { IsOn: false, IsDisabled: false }, Postgresql.Parameters: var parameters } }
-        && parameters.GetValueOrDefault("archive_mode") is "on" or "always" && !parameters.ContainsKey("archive_library")
-        && parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command);
+    /// <summary>Whether a cluster from <c>init --production</c> discards its WAL, and no backups were set up or declined.</summary>
+    /// <param name="state">The cluster.</param>
+    /// <param name="discardsWal">Whether this member is a primary that archives nothing.</param>
+    public static bool AwaitsSetup(ClusterState state, bool discardsWal)
+    {
+        if (state is not { IsStandbyCluster: false, Settings.Backup: { IsOn: false, IsDisabled: false } }) return false;
+        // An adopted server keeps its archive settings in its own files. As in init, synchronous_cross_site marks the profile.
+        if (discardsWal && state.Settings.Sites.CrossSite != CrossSiteMode.Any) return true;
+        IReadOnlyDictionary<string, string> parameters = state.Settings.Postgresql.Parameters;
+        return parameters.GetValueOrDefault("archive_mode") is "on" or "always" && !parameters.ContainsKey("archive_library")
+            && parameters.TryGetValue("archive_command", out string? command) && BackupRules.IsPlaceholder(command);
+    }
 
     /// <summary>Whether <c>backup list</c> shows the problem with this code.</summary>
     public static bool IsBackupCode(string code) =>

@@ -39,5 +39,5 @@ public sealed record RebuildPlan(ImmutableArray<StoredBackup> Backups, TimelineI
 
 /// <summary>A period to any time of which the cluster can be recovered.</summary>
 /// <param name="Start">The earliest target.</param>
-/// <param name="End">When the last segment before the next missing segment was archived.</param>
+/// <param name="End">The latest target.</param>
 public sealed record RecoveryInterval(DateTimeOffset Start, DateTimeOffset End);

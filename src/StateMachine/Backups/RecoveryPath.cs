@@ -41,8 +41,18 @@ public sealed record RecoveryPath(TimelineId Timeline, ImmutableArray<TimelineBr
     /// <summary>The ancestors with their switch points.</summary>
     public IEnumerable<TimelineFork> Forks => Branches.Select(static branch => branch.Fork);
 
+    /// <summary>The branch at which the cluster was last built from a repository, or null.</summary>
+    public TimelineBranch? LastRebuild => Branches.LastOrDefault(static branch => branch.Kind == BranchKind.Rebuild);
+
     /// <summary>Whether a timeline is the last timeline or one of its ancestors.</summary>
     public bool Has(TimelineId timeline) => timeline == Timeline || Forks.Any(fork => fork.Timeline == timeline);
+
+    /// <summary>The path to an ancestor.</summary>
+    public RecoveryPath UpTo(TimelineId ancestor) => new(ancestor, [.. Branches.Where(branch => branch.Child <= ancestor)]);
+
+    /// <summary>Whether this path has every rebuild of another path. Otherwise, the other path belongs to a copy.</summary>
+    public bool HasRebuildsOf(RecoveryPath other) =>
+        other.Branches.All(branch => branch.Kind != BranchKind.Rebuild || Has(branch.Child));
 
     /// <summary>
     /// Whether a backup becomes consistent on this path. A restore can leave a timeline at a position before the

@@ -4,8 +4,8 @@ using Patroni.Raft.StateMachine.Values;
 namespace Patroni.Raft.StateMachine.Backups;
 
 /// <summary>
-/// Chooses backups and timelines for <c>init --from-repo</c>, <c>restore</c>, verifications and audits, and computes
-/// the recovery window. Lists of stored backups are oldest first, and lists of candidates are newest first.
+/// Chooses backups and timelines for <c>init --from-repo</c>, <c>restore</c>, verifications and audits.
+/// Lists of stored backups are oldest first, and lists of candidates are newest first.
 /// </summary>
 public static class RecoveryPlanner
 {
@@ -60,7 +60,7 @@ public static class RecoveryPlanner
             return ambiguous;
         RecoveryPath? path = paths.FirstOrDefault(one => request.Timeline is { } chosen
             ? one.Timeline == chosen
-            : WasInUse(one, backups, archive, request));
+            : paths[0].HasRebuildsOf(one) && WasInUse(one, backups, archive, request));
         if (path is null)
         {
             return new RecoveryRefusal(RecoveryObstacle.NoWal, paths.Length == 0
@@ -89,27 +89,15 @@ public static class RecoveryPlanner
         WalSet Missing(StoredBackup backup) => Needed(backup).Before(end.Timeline, end.End) - archive.Segments;
     }
 
-    /// <summary>The periods to which the backups and the WAL of a path lead without a missing segment, oldest first.</summary>
-    public static ImmutableArray<RecoveryInterval> Window(
-        IEnumerable<StoredBackup> backups, ArchiveInventory archive, RecoveryPath path)
-    {
-        List<RecoveryInterval> window = [];
-        foreach (StoredBackup backup in backups.Where(backup => backup.ArchiveId == archive.Id && path.CanStartFrom(backup)))
-        {
-            WalSet needed = path.Needed(backup.First.First, archive.SegmentBytes);
-            SegmentRange firstMissing = (needed - archive.Segments).Ranges[0];
-            if (needed.Before(firstMissing.Timeline, firstMissing.First).Ranges is not [.., var reached]
-                || (ulong)reached.End * (ulong)archive.SegmentBytes < backup.End.Value) continue;
-            DateTimeOffset start = backup.EarliestTarget;
-            DateTimeOffset? archived = archive.TimeOf(SegmentRange.Of(reached.Timeline, reached.End - 1));
-            DateTimeOffset end = archived > start ? archived.Value : start;
-            // A backup ends a moment after its last segment was archived.
-            if (window is [.., var previous] && (start <= previous.End || archived <= previous.End))
-                window[^1] = previous with { End = end > previous.End ? end : previous.End };
-            else window.Add(new(start, end));
-        }
-        return [.. window];
-    }
+    /// <summary>
+    /// The time from which a branch of a path is known to have been in use, or null. Without a recorded time, a history
+    /// file in the archive or a backup is the proof.
+    /// </summary>
+    internal static DateTimeOffset? InUseSince(
+        TimelineBranch branch, RecoveryPath path, IEnumerable<StoredBackup> backups, ArchiveInventory archive) =>
+        branch.Began ?? backups.Where(backup => backup.First.Timeline >= branch.Child && path.Has(backup.First.Timeline))
+            .Select(static backup => (DateTimeOffset?)backup.Ended)
+            .Append(archive.TimeOf(SegmentRange.Of(branch.Child, 0))?.AddSeconds(1)).Min();
 
     private static IEnumerable<StoredBackup> Matching(IEnumerable<StoredBackup> backups, RecoveryRequest request) =>
         backups.Where(backup => (request.Backup ?? backup.Label) == backup.Label && !(backup.EarliestTarget > request.Time));
@@ -121,7 +109,7 @@ public static class RecoveryPlanner
         IEnumerable<string> choices =
             from last in archive.Ends
             where last.Timeline == newest.Timeline || rivals.Contains(last.Timeline)
-            let rebuild = archive.PathTo(last.Timeline).Branches.LastOrDefault(static branch => branch.Kind == BranchKind.Rebuild)
+            let rebuild = archive.PathTo(last.Timeline).LastRebuild
             select $"\n  --timeline {last.Timeline}: the WAL ends with {archive.Describe(last)}"
                 + (rebuild?.Began is { } time ? $"; this cluster was built from the repository at {TimeText.Utc(time)}" : "");
         return new(RecoveryObstacle.TwoHistories, "Two clusters have written different data to the repository, "
@@ -136,13 +124,11 @@ public static class RecoveryPlanner
     private static bool WasInUse(RecoveryPath path, StoredBackup[] backups, ArchiveInventory archive, RecoveryRequest request)
     {
         if (request.Time is not { } time) return true;
-        bool hasNewestBackup = Newest(backups, request) is { } newest && path.CanStartFrom(newest);
-        return path.Branches.All(branch => HasBegun(branch) || (branch.Kind == BranchKind.Promotion && hasNewestBackup));
+        return path.Branches.All(branch => InUseSince(branch, path, backups, archive) <= time
+            || (branch.Kind == BranchKind.Promotion && KeepsNewestBackup(branch)));
 
-        // Without a recorded time, a history file in the archive or a backup proves that the timeline was in use.
-        bool HasBegun(TimelineBranch branch) => branch.Began is { } began ? began <= time
-            : archive.TimeOf(SegmentRange.Of(branch.Child, 0))?.AddSeconds(1) <= time
-                || backups.Any(backup => backup.Ended <= time && backup.First.Timeline >= branch.Child && path.Has(backup.First.Timeline));
+        bool KeepsNewestBackup(TimelineBranch failover) =>
+            Candidates(backups, path.UpTo(failover.Fork.Timeline), request) is [var newest, ..] && path.CanStartFrom(newest);
     }
 
     private static IEnumerable<string> UnreplayedWal(ArchiveInventory archive, RecoveryRequest request, WalSet missing, SegmentRange last)

@@ -15,6 +15,23 @@ public static class RetentionRules
         return Math.Min(Math.Max(byCount, byAge), BackupSettings.LargestRetention);
     }
 
+    /// <summary>
+    /// Whether the repository has backups of the cluster from which this cluster was built. An idle or stopped original
+    /// looks like a lost one for any length of time, so only the operator can let these backups expire.
+    /// </summary>
+    /// <param name="backups">All stored backups.</param>
+    /// <param name="path">The history of the primary.</param>
+    /// <param name="archiveId">The archive of the primary's database system.</param>
+    public static bool HasInherited(IReadOnlyList<StoredBackup> backups, RecoveryPath path, string? archiveId)
+    {
+        // A major upgrade discards the timeline history, so the backups record the rebuild too.
+        DateTimeOffset? rebuilt = path.LastRebuild?.Began
+            ?? backups.Where(backup => backup.ArchiveId != archiveId).Max(static backup => backup.ClusterRebuilt);
+        return backups.Any(backup => backup.ArchiveId == archiveId
+            ? path.LastRebuild is { } rebuild && backup.First.Timeline < rebuild.Child
+            : backup.Ended < rebuilt);
+    }
+
     /// <summary>If the newest backup has invalid page checksums: the last backup without any. Otherwise null.</summary>
     public static StoredBackup? LastClean(IReadOnlyList<StoredBackup> backups) =>
         backups is [.., { HasPageErrors: true }] ? backups.LastOrDefault(static backup => !backup.HasPageErrors) : null;

@@ -44,9 +44,7 @@ public static class RivalRules
         WalSet followed = path.Needed(1, archive.SegmentBytes);
         foreach (SegmentRange last in archive.Ends.Where(last => !followed.Contains(last)))
         {
-            RecoveryPath other = path.Has(last.Timeline)
-                ? new(last.Timeline, [.. path.Branches.Where(branch => branch.Child <= last.Timeline)])
-                : archive.PathTo(last.Timeline);
+            RecoveryPath other = path.Has(last.Timeline) ? path.UpTo(last.Timeline) : archive.PathTo(last.Timeline);
             TimelineBranch[] own = [.. path.Branches.Where(branch => !other.Has(branch.Child))];
             if (!own.Any(branch => branch.HasSeen(last)))
                 yield return new(last, own, [.. other.Branches.Where(branch => !path.Has(branch.Child))]);

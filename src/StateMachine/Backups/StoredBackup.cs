@@ -34,6 +34,9 @@ public sealed record StoredBackup(string Label, ulong SystemIdentifier, int Majo
     /// <summary>The member that took the backup, if the backup records it.</summary>
     public string? Member { get; init; }
 
+    /// <summary>When the cluster that took the backup was built from a repository; null if it was not.</summary>
+    public DateTimeOffset? ClusterRebuilt { get; init; }
+
     /// <summary>The files with invalid page checksums. Known only if this backup was asked for by its label.</summary>
     public IReadOnlyList<string> DamagedFiles { get; init; } = [];
 

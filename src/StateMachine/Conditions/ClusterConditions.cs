@@ -86,7 +86,7 @@ public static class ClusterConditions
             FaultTolerance.SharedHost(state),
             MemberProblem.Of(ProblemCodes.SiteLoss, [.. SiteSurvival.Assess(state).Select(static site => site.Outage ?? "")]),
             .. BackupHealth.OfRecord(state, unixMs),
-            BackupHealth.AwaitsSetup(state)
+            BackupHealth.AwaitsSetup(state, discardsWal: false)
                 ? new(ProblemCodes.BackupNotSetUp, "backups are not set up yet; run 'patroni-raft backup setup', or set backup.disabled")
                 : null,
         ];

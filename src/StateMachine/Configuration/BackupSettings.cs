@@ -22,6 +22,9 @@ public readonly partial record struct BackupSettings(string? Repository, string?
     /// <summary>Whether the operator has confirmed that the cluster takes no backups.</summary>
     public bool IsDisabled { get; init; }
 
+    /// <summary>Whether the operator has confirmed that the cluster from which this one was built is gone.</summary>
+    public bool ExpiresInherited { get; init; }
+
     /// <summary>Whether the cluster takes backups.</summary>
     public bool IsOn => (Repository ?? Command) is not null;
 
@@ -33,6 +36,8 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         Ranged("retention_days", SettingType.Integer, "The repository also keeps all backups that a recovery to this many days ago needs.",
             1, LargestRetention, "", Dynamic),
         Of("disabled", SettingType.Boolean, "Confirms that backups were turned off on purpose, which ends the problem backup.stopped.", "false", places: Dynamic),
+        Of("expire_inherited", SettingType.Boolean,
+            "After init --from-repo: confirms that the original cluster is gone, so that its backups may expire.", "false", places: Dynamic),
         Text("schedule", "When to take a differential backup."),
         Text("full_schedule", "When to take a full backup."),
         Text("verify_schedule", "When to verify the newest backup by restoring it."),
@@ -56,6 +61,7 @@ public readonly partial record struct BackupSettings(string? Repository, string?
             Value("verify_schedule"), Value("verify_command"), Value("verify_directory"), SettingReader.Milliseconds(section["stall_timeout"]))
         {
             RetentionDays = SettingReader.Integer(section["retention_days"]),
+            ExpiresInherited = SettingReader.Boolean(section["expire_inherited"]) == true,
             IsDisabled = SettingReader.Boolean(section["disabled"]) == true,
         };
     }
@@ -68,7 +74,7 @@ public readonly partial record struct BackupSettings(string? Repository, string?
         BackupSettings read = Read(section);
         if (read is { Repository: not null, Command: not null }) Refuse("command", "cannot be combined with backup.repository; remove one of them");
         if (read.Command is not null && section["retention"] is SettingScalar) Refuse("retention", "has no effect with backup.command; remove it");
-        foreach (SettingEntry entry in section.Entries.Where(static entry => entry.Key is "retention_days" or "disabled"))
+        foreach (SettingEntry entry in section.Entries.Where(static entry => entry.Key is "retention_days" or "disabled" or "expire_inherited"))
         {
             // Earlier versions refuse the key, and every member must come to the same result.
             if (featureLevel < RecoveryWindowLevel)
@@ -78,6 +84,8 @@ public readonly partial record struct BackupSettings(string? Repository, string?
             }
         }
         if (read is { Command: not null, RetentionDays: not null }) Refuse("retention_days", "has no effect with backup.command; remove it");
+        if (read is { Repository: null, ExpiresInherited: true })
+            Refuse("expire_inherited", "needs a repository; run 'patroni-raft backup setup' first");
         if (read is { IsOn: true, IsDisabled: true })
             Refuse("disabled", "cannot be combined with backup.repository or backup.command; to turn backups off, set backup={disabled: true}");
         if (read.VerifyDirectory is [not '/', ..]) Refuse("verify_directory", "must be an absolute path");

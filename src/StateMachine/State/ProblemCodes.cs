@@ -27,6 +27,8 @@ public static class ProblemCodes
     public const string BackupFailed = "backup.failed";
     /// <summary>The newest backup or its WAL is incomplete.</summary>
     public const string BackupGap = "backup.gap";
+    /// <summary>The retention is exceeded, because the repository has backups of the original of a rebuilt cluster.</summary>
+    public const string BackupInherited = "backup.inherited";
     /// <summary>There is no backup since the setup, an upgrade or a restore.</summary>
     public const string BackupMissing = "backup.missing";
     /// <summary>A production cluster takes no backups.</summary>

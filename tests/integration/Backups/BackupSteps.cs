@@ -20,6 +20,13 @@ internal static class BackupSteps
         await node.RunAsync("no open run", static run => run["ended_unix_ms"] is not null);
     }
 
+    /// <summary>The repository, as <c>backup list</c> shows it.</summary>
+    public static async Task<JsonNode> ListAsync(this SetupCluster cluster, SetupNode node) =>
+        JsonNode.Parse((await cluster.BackupAsync(node, "list", "-f", "json")).Output)!["repository"]!;
+
+    public static Task IsQuorumStandbyAsync(this SetupNode node) =>
+        Wait.UntilAsync($"{node.Name} as a quorum standby", async () => (await node.GetAsync("/quorum")).Status == 200 && await node.StreamsAsync());
+
     /// <summary>The warnings of doctor about backups and the archive.</summary>
     public static async Task<string> WarningsAsync(this SetupCluster cluster, SetupNode node) => string.Join('\n',
         JsonNode.Parse((await cluster.TryAsync("doctor", "-c", node.File, "-f", "json")).Output)!.AsArray()
@@ -44,4 +51,13 @@ internal static class BackupSteps
     }
 
     public static string Stored(string repository, string segment) => Directory.GetFiles(repository, segment + "-*", SearchOption.AllDirectories).Single();
+
+    public static void FlipBit(string path, int offset)
+    {
+        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        file.Position = offset;
+        int value = file.ReadByte();
+        file.Position = offset;
+        file.WriteByte((byte)(value ^ 1));
+    }
 }

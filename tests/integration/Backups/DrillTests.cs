@@ -25,14 +25,21 @@ public sealed class DrillTests
 
         // While the original is idle, the drill looks like a real disaster.
         await cluster.MustAsync([.. rebuild, .. drill.Options]);
-        await cluster.SetUpAsync(drill, "--repo", repository, "--force");
+        await cluster.SetUpAsync(drill, "--repo", repository, "--force", "--retention", "1");
         await drill.SqlAsync("DELETE FROM orders");
-        await a.ArchiveRowAsync();
-        Assert.Contains("no backup was expired", (await cluster.BackupAsync(drill, "now", "--full")).Output);
+        await cluster.BackupAsync(drill, "now", "--full");
+        Assert.True(Directory.Exists(first), "the drill has expired the backup of the idle original");
+        Assert.Contains("backup.inherited", await cluster.WarningsAsync(drill));
+
+        // The original's audit shows that it is alive. After that, not even a mistaken confirmation deletes its backups.
+        Assert.Contains("backup.second-writer", await cluster.WarningsAsync(a));
+        await Wait.UntilAsync("the drill to notice the original", async () => (await cluster.WarningsAsync(drill)).Contains("backup.second-writer"));
+        await cluster.SetAsync(drill, "backup.expire_inherited=true");
+        Assert.Contains("no backup was expired", (await cluster.BackupAsync(drill, "now")).Output);
         Assert.True(Directory.Exists(first), "the drill has expired the backup of the original");
         await drill.CrashAsync();
 
-        Assert.Contains("backup.second-writer", await cluster.WarningsAsync(a));
+        await a.ArchiveRowAsync();
         await Wait.UntilAsync("the problem in the primary's report", async () => (await a.GetAsync("/cluster")).Body.Contains("backup.second-writer"));
         await cluster.RefusedAsync("another cluster", "backup", "expire", "-c", a.File);
         Assert.Contains($"restored {Path.GetFileName(first)} ", (await cluster.BackupAsync(a, "verify")).Output);
@@ -43,7 +50,9 @@ public sealed class DrillTests
         Printed printed = await cluster.MustAsync([.. rebuild, "--timeline", "1", .. rebuilt.Options]);
         Assert.Contains("leaves out the commits of timeline 2", printed.Error);
         Assert.Equal("3", await rebuilt.SqlAsync("SELECT count(*) FROM orders"));
-        await cluster.BackupAsync(rebuilt, "setup", "--repo", repository, "--force");
+        await cluster.BackupAsync(rebuilt, "setup", "--repo", repository, "--force", "--retention", "1");
+        await cluster.SetAsync(rebuilt, "backup.expire_inherited=true");
+        Assert.Contains(Path.GetFileName(first), (await cluster.BackupAsync(rebuilt, "expire")).Output);
         Assert.Equal("", await cluster.WarningsAsync(rebuilt));
     });
 }

@@ -33,7 +33,7 @@ public sealed class RecoveryWindowTests
         await a.ArchiveRowAsync();
         await cluster.BackupAsync(a, "now");
         string differential = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*D").Single();
-        FlipBit(Path.Combine(differential, "bundle/1"), 100);
+        BackupSteps.FlipBit(Path.Combine(differential, "bundle/1"), 100);
         await a.SqlAsync("INSERT INTO orders VALUES (2)");
         await a.SqlAsync("SELECT 1 FROM pg_create_restore_point('before')");
         await a.SqlAsync("DROP TABLE orders");
@@ -47,9 +47,11 @@ public sealed class RecoveryWindowTests
         await a.SucceedsAsync("full", "restore");
         await a.ArchiveRowAsync();
 
-        JsonNode listed = await ListAsync(cluster, a);
+        JsonNode listed = await cluster.ListAsync(a);
         Assert.Equal(3, listed["backups"]!.AsArray().Count);
-        JsonNode window = Assert.Single(listed["window"]!.AsArray())!;
+        // No commit follows the moments in which the primary restarted for the restore.
+        Assert.Equal(2, listed["window"]!.AsArray().Count);
+        JsonNode window = listed["window"]![0]!;
         Assert.Equal((long)listed["backups"]![0]!["ended_unix_ms"]! + 1000, (long)window["start_unix_ms"]!);
         await a.CrashAsync();
 
@@ -75,15 +77,16 @@ public sealed class RecoveryWindowTests
         await cluster.SetUpAsync(a, "--repo", repository, "--retention", "1");
         string clean = Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Single();
 
-        FlipBit(Path.Combine(a.Data, (await a.SqlAsync("SELECT pg_relation_filepath('cold')"))!), 8000);
+        BackupSteps.FlipBit(Path.Combine(a.Data, (await a.SqlAsync("SELECT pg_relation_filepath('cold')"))!), 8000);
         await cluster.BackupAsync(a, "now", "--full");
         Assert.Contains("on a in public.cold in the database postgres", await cluster.WarningsAsync(a));
         await ReportsAsync(a, "backup.checksum");
         await cluster.BackupAsync(a, "expire");
         Assert.True(Directory.Exists(clean), "the last clean backup has expired");
         Assert.Contains(Path.GetFileName(clean), (await cluster.BackupAsync(a, "expire", "--release-clean", "--force")).Output);
-        long start = (long)(await ListAsync(cluster, a))["backups"]![0]!["ended_unix_ms"]! / 1000 + 1;
+        long start = (long)(await cluster.ListAsync(a))["backups"]![0]!["ended_unix_ms"]! / 1000 + 1;
         await Wait.UntilAsync("the new start of the window", async () => await MetricAsync(a, "patroni_raft_backup_window_start_timestamp_seconds") == start);
+        Assert.Equal((long)(await cluster.ListAsync(a))["backups"]![0]!["stored_bytes"]!, await MetricAsync(a, "patroni_raft_backup_stored_bytes"));
 
         int archiver = int.Parse((await a.SqlAsync("SELECT pid FROM pg_stat_activity WHERE backend_type = 'archiver'"))!);
         ProcessControl.Signal(archiver, ProcessControl.SigStop);
@@ -103,21 +106,9 @@ public sealed class RecoveryWindowTests
         await cluster.BackupAsync(a, "setup", "--repo", repository, "--force");
     });
 
-    private static async Task<JsonNode> ListAsync(SetupCluster cluster, SetupNode node) =>
-        JsonNode.Parse((await cluster.BackupAsync(node, "list", "-f", "json")).Output)!["repository"]!;
-
     private static Task ReportsAsync(SetupNode node, string code) =>
         Wait.UntilAsync($"the problem {code}", async () => (await node.GetAsync("/cluster")).Body.Contains(code));
 
     private static async Task<double> MetricAsync(SetupNode node, string name) =>
         double.Parse((await node.GetAsync("/metrics")).Body.Split('\n').Single(line => line.StartsWith(name + "{", StringComparison.Ordinal)).Split(' ')[^1]);
-
-    private static void FlipBit(string path, int offset)
-    {
-        using var file = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
-        file.Position = offset;
-        int value = file.ReadByte();
-        file.Position = offset;
-        file.WriteByte((byte)(value ^ 1));
-    }
 }

@@ -1,4 +1,5 @@
 using Patroni.Raft.IntegrationTests.Cluster.Harness;
+using Patroni.Raft.IntegrationTests.Setup;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Backups;
@@ -28,11 +29,34 @@ public sealed class UpgradedRepositoryTests
             await VerifyAsync(cluster, backups: 1);
             Assert.Contains("is of PostgreSQL 15",
                 (await cluster.CommandAsync("restore", "--to", before, "--force", "--name", (await cluster.PrimaryAsync()).Name)).Error);
+            await RebuildWithoutNewBackupAsync(cluster, tools);
             await cluster.UpgradeAsync(0, "rollback");
             await cluster.AllRunAsync(15);
             await VerifyAsync(cluster, backups: 2);
         });
     }
+
+    /// <summary>Uses a copy of the repository as it would be if all nodes were lost before the first backup of the new version.</summary>
+    private static Task RebuildWithoutNewBackupAsync(TestCluster upgraded, string tools) => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode node = cluster["rebuilt"];
+        string repository = Path.Combine(cluster.Root, "repository"), catalog = $"backup/{TestCluster.Scope}";
+        Directory.CreateDirectory(Path.Combine(repository, "backup"));
+        Directory.CreateSymbolicLink($"{repository}/archive", $"{upgraded.Root}/repository/archive");
+        await Shell.MustAsync("cp", "-a", $"{upgraded.Root}/repository/{catalog}", $"{repository}/{catalog}");
+        string newest = Directory.GetDirectories($"{repository}/{catalog}", "*F").Max()!;
+        await BackupCatalog.EditAsync(newest, static _ => "");
+        Directory.Delete(newest, recursive: true);
+
+        Printed printed = await Product.RunProgramAsync(cluster.Root, "env",
+        [
+            $"PATH={tools}:{Environment.GetEnvironmentVariable("PATH")}", .. Product.Executable, "init", TestCluster.Scope, "--from-repo", repository,
+            .. node.WitnessOptions, "--port", $"{node.Port}", "--bin-dir", await OtherPostgres.BinariesAsync(15),
+        ], seconds: 240);
+
+        Assert.True(printed.ExitCode == 0, $"{printed}");
+        Assert.Contains("leaves out all commits since the change to PostgreSQL 17", printed.Error);
+    });
 
     private static async Task VerifyAsync(TestCluster cluster, int backups)
     {

@@ -8,7 +8,7 @@ namespace Patroni.Raft.IntegrationTests.Cluster;
 /// <summary>The rolling upgrade of docs/upgrades.md, from a real build of the latest release.</summary>
 public sealed class RollingUpgradeTests
 {
-    private static readonly string? Released = Environment.GetEnvironmentVariable("PATRONI_RAFT_RELEASED");
+    internal static readonly string? Released = Environment.GetEnvironmentVariable("PATRONI_RAFT_RELEASED");
 
     [ReleaseFact]
     public async Task Upgrade_under_write_load_loses_no_commit_and_reaches_the_current_feature_level()
@@ -112,7 +112,7 @@ public sealed class RollingUpgradeTests
         (await cluster.WhereAsync(async node => (int?)(await node.GetAsync("/state")).Json?["feature_level"] == level)).Length == cluster.Nodes.Count);
 
     /// <summary>Reports the test as not run when no build of the release is available.</summary>
-    private sealed class ReleaseFactAttribute : FactAttribute
+    internal sealed class ReleaseFactAttribute : FactAttribute
     {
         public ReleaseFactAttribute()
         {

@@ -51,6 +51,8 @@ public sealed class ProductionInitTests
 
         Assert.DoesNotContain("After the adoption", adopted.Error);
         Assert.DoesNotContain("archive_", (await node.GetAsync("/config")).Body);
+        await Wait.UntilAsync("the metric of missing backups", async () =>
+            Regex.IsMatch((await node.GetAsync("/metrics")).Body, @"patroni_raft_no_backups\{.*\} 1"));
         await TlsClients.SaveRootsAsync(cluster, node);
         Assert.Equal("1\n", (await TlsClients.PsqlAsync(node, TlsClients.Verified(node))).Output);
         await Wait.UntilAsync("the refusal", async () => (await TlsClients.PsqlAsync(node, "sslmode=disable")).Error.Contains("rejects", StringComparison.Ordinal));

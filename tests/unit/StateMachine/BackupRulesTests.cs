@@ -52,6 +52,7 @@ public sealed class BackupRulesTests
 
     [Theory]
     [InlineData("""{"backup": {"disabled": true}}""")]
+    [InlineData("""{"backup": {"repository": "/r#1", "expire_inherited": true}}""")]
     [InlineData("""{"backup": {"retention_days": 7}}""")]
     public void New_keys_are_refused_as_long_as_an_older_version_refuses_them(string json)
     {
@@ -69,6 +70,22 @@ public sealed class BackupRulesTests
             Assert.Equal(("backup.missing backup.failed", null), (Problems, Due));
             cluster.ClockMs += 100;
         }
+    }
+
+    [Fact]
+    public void The_primary_audits_the_repository_also_during_a_long_backup()
+    {
+        var tracker = new BackupTracker();
+        string Step(long nowMs)
+        {
+            List<BackupOrder> orders = [];
+            tracker = tracker.Step(new(cluster.State, new("a"), IsPrimary: true, nowMs, cluster.NowMs), orders);
+            foreach (BackupOrder.Propose proposal in orders.OfType<BackupOrder.Propose>()) cluster.Accept(proposal.Command);
+            return string.Join(' ', orders.Select(static order => order.GetType().Name));
+        }
+
+        Assert.Equal(["Propose Survey", "Propose", "StartWork", "", "Audit", ""],
+            new[] { 0, 1, 2, 3, BackupTracker.AuditEveryMs, BackupTracker.AuditEveryMs + 1 }.Select(Step).ToArray());
     }
 
     [Fact]

@@ -130,9 +130,56 @@ public sealed class RecoveryPlannerTests
         Wal(2, 15, 16, 30);
         Backup("F3", 2, 20, 40);
 
-        Assert.Equal(
-            [new RecoveryInterval(At(1).AddSeconds(1), At(10)), new RecoveryInterval(At(20).AddSeconds(1), At(30))],
-            RecoveryPlanner.Window(backups, archive, archive.PathTo(new(2))).ToArray());
+        Assert.Equal("01:01-09:59 20:01-29:59", WindowOf(2));
+    }
+
+    [Fact]
+    public void The_window_has_the_abandoned_timelines_up_to_their_last_commits()
+    {
+        Branch(2, parent: 1, segment: 5, minute: 11, Accepted(11));
+        Wal(2, 5, 8, 20);
+        Branch(3, parent: 1, segment: 4, minute: 21, Accepted(21));
+        Assert.Equal("01:01-09:59 11:00-19:59", WindowOf(3));
+
+        Wal(3, 4, 6, 30);
+        Assert.Equal("01:01-09:59 11:00-19:59 21:00-29:59", WindowOf(3));
+    }
+
+    [Fact]
+    public void A_target_after_a_restore_follows_a_later_failover()
+    {
+        Backup("D1", 1, 8, 9);
+        Branch(2, parent: 1, segment: 5, minute: 11, Accepted(11));
+        Wal(2, 5, 6, 12);
+        Branch(3, parent: 2, segment: 7, minute: 14, Failover);
+        Wal(3, 7, 8, 15);
+
+        Assert.Equal("F1 on 3", Plan(new(At(13))));
+    }
+
+    [Fact]
+    public void A_target_never_follows_a_copy_that_a_rebuild_has_left_out()
+    {
+        Branch(2, parent: 1, segment: 10, minute: 11, Rebuilt(11));
+        Wal(2, 10, 12, 19);
+        Wal(1, 10, 12, 15);
+        Branch(3, parent: 1, segment: 13, minute: 20, Rebuilt(20));
+        Wal(3, 13, 14, 21);
+
+        Assert.Equal(("F1 on 1", "01:01-14:59 20:00-20:59"), (Plan(new(At(13))), WindowOf(3)));
+    }
+
+    [Fact]
+    public void Backups_of_the_original_are_inherited_also_after_a_major_upgrade_of_the_copy()
+    {
+        Branch(2, parent: 1, segment: 10, minute: 11, Rebuilt(11));
+        Backup("F2", 2, 11, 12);
+        backups[1] = backups[1] with { ClusterRebuilt = At(11) };
+        bool Inherits(uint timeline, string id) => RetentionRules.HasInherited(backups, archive.PathTo(new(timeline)), id);
+
+        Assert.Equal((false, true, true), (Inherits(1, "15-1"), Inherits(2, "15-1"), Inherits(1, "17-2")));
+        backups.RemoveAt(0);
+        Assert.Equal((false, false), (Inherits(2, "15-1"), Inherits(1, "17-2")));
     }
 
     [Fact]
@@ -185,6 +232,13 @@ public sealed class RecoveryPlannerTests
     /// <summary>The stored format of a rebuild from the archive as it is now.</summary>
     private string Rebuilt(int minute) => $"rebuilt at 2027-01-01 00:{minute}:00.000 UTC from an archive that ended with "
         + string.Join(' ', archive.Ends.Select(static end => end.Name(SegmentBytes)));
+
+    private static string Accepted(int minute) => $"before 2027-01-01 00:05:00+00; accepted at 2027-01-01 00:{minute}:00.000 UTC";
+
+    /// <summary>Each range of segments ends with a commit at the time when it was archived.</summary>
+    private string WindowOf(uint timeline) => string.Join(' ', RecoveryWindow.Of(
+        RecoveryWindow.Replayable(backups, archive, archive.PathTo(new(timeline))).Select(part => (part, archive.TimeOf(part.Wal.Files().Last()))))
+        .Select(static period => $"{period.Start:mm:ss}-{period.End:mm:ss}"));
 
     private string RivalsOf(uint timeline) => string.Join(' ', RivalRules.Proven(archive, archive.PathTo(new(timeline))));
 

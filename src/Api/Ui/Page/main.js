@@ -2,6 +2,12 @@
 
 let lease = null, turns = 0, reached = {}, reachedAt = 0, confirmed = [], reports = {}, backups = null;
 
+function storedBackups(stored) {
+  const newest = stored.slice(-3).reverse().map(one => `${one.label} (${bytes(one.stored_bytes)})`);
+  const total = stored.reduce((sum, one) => sum + one.stored_bytes, 0);
+  return `stored backups: ${stored.length}, with ${bytes(total)}; newest: ${newest.join(', ')}`;
+}
+
 async function look() {
   const [cluster, state] = await Promise.all([read('cluster'), read('state')]);
   const held = state.lifecycle.lease, key = held && `${held.epoch} ${held.last_renewal_index}`;
@@ -104,6 +110,7 @@ function showNotices({ cluster, explain }) {
     (backups?.enabled || !!backups?.problems.length) && el(backups.problems.length ? 'ul.notice.warn' : 'ul.notice', { 'data-key': 'backups' },
       [backups.summary, ...(backups.repository?.window ?? []).map(one =>
         `recovery window: ${new Date(one.start_unix_ms).toLocaleString()} to ${new Date(one.end_unix_ms).toLocaleString()}`),
+      ...backups.repository?.backups.length ? [storedBackups(backups.repository.backups)] : [],
       ...backups.problems.map(one => one.message), ...backups.runs.filter(one => !one.ended_unix_ms).map(one => one.message)]
         .map(text => el('li', null, text[0].toUpperCase() + text.slice(1)))),
     explain.site_return && el('p.notice', { 'data-key': 'site-return' }, `${explain.site_return}.`),

@@ -1,0 +1,79 @@
+using System.Collections.Immutable;
+using Patroni.Raft.StateMachine.Values;
+
+namespace Patroni.Raft.StateMachine.Backups;
+
+/// <summary>The time between two restores or rebuilds, during which the cluster's data followed one path.</summary>
+/// <param name="Path">The path, including its failovers.</param>
+/// <param name="Start">When the path came into use.</param>
+/// <param name="End">When the next path came into use.</param>
+public sealed record PathPeriod(RecoveryPath Path, DateTimeOffset Start, DateTimeOffset End);
+
+/// <summary>WAL that can be replayed from a backup without a missing segment.</summary>
+/// <param name="Start">The earliest target.</param>
+/// <param name="Limit">The time from which targets belong to another path.</param>
+/// <param name="Wal">The segments.</param>
+public sealed record ReplayableWal(DateTimeOffset Start, DateTimeOffset Limit, WalSet Wal);
+
+/// <summary>
+/// Computes the times for which the plans of <see cref="RecoveryPlanner"/> succeed. PostgreSQL reaches a target time
+/// only when it finds a later commit, so each period ends just before its last archived commit.
+/// </summary>
+public static class RecoveryWindow
+{
+    /// <summary>The paths that a cluster has followed, newest first.</summary>
+    public static IEnumerable<PathPeriod> Periods(
+        IEnumerable<StoredBackup> backups, ArchiveInventory archive, RecoveryPath current)
+    {
+        RecoveryPath[] known =
+        [
+            .. archive.Paths.Values.Where(current.HasRebuildsOf),
+            .. current.Forks.Select(fork => current.UpTo(fork.Timeline)),
+        ];
+        DateTimeOffset end = DateTimeOffset.MaxValue;
+        RecoveryPath path = current;
+        while (path.Branches.LastOrDefault(static branch => branch.Kind != BranchKind.Promotion) is { } restore)
+        {
+            DateTimeOffset start = RecoveryPlanner.InUseSince(restore, path, backups, archive) ?? end;
+            yield return new(path, start, end);
+            // A restore can go back beyond an earlier restore, so the abandoned timeline need not be the parent.
+            path = known.Append(path.UpTo(restore.Fork.Timeline))
+                .Where(other => other.Timeline < restore.Child).MaxBy(static other => other.Timeline.Value)!;
+            if (start < end) end = start;
+        }
+        yield return new(path, DateTimeOffset.MinValue, end);
+    }
+
+    /// <summary>The WAL in which <see cref="Of"/> needs the last commits, oldest first.</summary>
+    public static IEnumerable<ReplayableWal> Replayable(
+        IEnumerable<StoredBackup> stored, ArchiveInventory archive, RecoveryPath current)
+    {
+        StoredBackup[] backups = [.. stored.Where(backup => backup.ArchiveId == archive.Id)];
+        foreach (PathPeriod period in Periods(backups, archive, current).Reverse())
+        {
+            WalSet covered = default;
+            foreach (StoredBackup backup in backups.Where(period.Path.CanStartFrom))
+            {
+                WalSet needed = period.Path.Needed(backup.First.First, archive.SegmentBytes);
+                SegmentRange firstMissing = (needed - archive.Segments).Ranges[0];
+                WalSet reached = needed.Before(firstMissing.Timeline, firstMissing.First);
+                if ((reached - covered).IsEmpty) continue;
+                covered = reached;
+                yield return new(backup.EarliestTarget > period.Start ? backup.EarliestTarget : period.Start, period.End, reached);
+            }
+        }
+    }
+
+    /// <summary>The window, oldest period first.</summary>
+    /// <param name="parts">The results of <see cref="Replayable"/>, each with its last commit time, or null.</param>
+    public static ImmutableArray<RecoveryInterval> Of(IEnumerable<(ReplayableWal Wal, DateTimeOffset? LastCommit)> parts) =>
+    [
+        .. from part in parts
+           where part.LastCommit is not null
+           // Displays cut off fractions of a second, which must not widen the window.
+           let start = (part.Wal.Start.ToUnixTimeMilliseconds() + 999) / 1000 * 1000
+           let end = Math.Min(part.LastCommit!.Value.ToUnixTimeMilliseconds(), part.Wal.Limit.ToUnixTimeMilliseconds()) - 1
+           where start <= end
+           select new RecoveryInterval(DateTimeOffset.FromUnixTimeMilliseconds(start), DateTimeOffset.FromUnixTimeMilliseconds(end)),
+    ];
+}

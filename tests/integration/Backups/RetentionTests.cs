@@ -1,0 +1,43 @@
+using System.Text.RegularExpressions;
+using Patroni.Raft.IntegrationTests.Setup;
+using Xunit;
+
+namespace Patroni.Raft.IntegrationTests.Backups;
+
+/// <summary>The times that the retention keeps, as <c>restore --check</c> sees them.</summary>
+public sealed class RetentionTests
+{
+    [Fact]
+    public Task Manual_full_backups_do_not_erase_the_retention_in_days() => SetupCluster.RunAsync(async cluster =>
+    {
+        SetupNode a = cluster["a"];
+        string repository = Path.Combine(cluster.Root, "repository");
+        await cluster.MustAsync(["init", "main", "--production", .. a.Options]);
+        await cluster.SetUpAsync(a, "--repo", repository, "--option", "repo1-retention-full-type=time", "--option", "repo1-retention-full=7");
+        string early = (await a.SqlAsync("SELECT clock_timestamp()::text"))!;
+        await a.ArchiveRowAsync();
+        string late = (await a.SqlAsync("SELECT clock_timestamp()::text"))!, segment = await a.ArchiveRowAsync();
+        for (int count = 0; count < 2; count++) await cluster.BackupAsync(a, "now", "--full");
+        string[] backups = [.. Directory.GetDirectories(Path.Combine(repository, "backup/main"), "*F").Order()];
+        Assert.Equal(3, backups.Length);
+
+        string[] check = ["restore", "-c", a.File, "--check", "--to"];
+        Assert.Contains(Path.GetFileName(backups[0]), (await cluster.MustAsync([.. check, late])).Output);
+        Assert.False(Directory.Exists(a.Data + ".restored"), "the check has made a copy");
+        File.Delete(BackupSteps.Stored(repository, segment));
+        await cluster.RefusedAsync(segment, [.. check, late]);
+        await cluster.MustAsync([.. check, early]);
+
+        // A recovery to seven days ago needs the newest backup that is older than that.
+        await AgeAsync(backups[0], days: 9);
+        await cluster.BackupAsync(a, "expire");
+        Assert.Equal([true, true, true], backups.Select(Directory.Exists));
+        await AgeAsync(backups[1], days: 8);
+        await cluster.SetAsync(a, "backup.retention=1");
+        await cluster.BackupAsync(a, "expire");
+        Assert.Equal([false, true, true], backups.Select(Directory.Exists));
+    });
+
+    private static Task AgeAsync(string backup, int days) => BackupCatalog.EditAsync(backup, line =>
+        Regex.Replace(line, "(?<=\"backup-timestamp-(start|stop)\":)[0-9]+", time => $"{long.Parse(time.Value) - (days * 86_400)}"));
+}
