@@ -190,4 +190,8 @@ internal enum Mutation
     ArchiveSkipped,
     /// <summary>A shutdown is killed after a minute, although it makes progress.</summary>
     ShutdownLimited,
+    /// <summary>A member that has lost the lease continues its backup.</summary>
+    FormerPrimaryBacksUp,
+    /// <summary>A restarted agent does not end the run of its predecessor.</summary>
+    AbandonedBackupKeptOpen,
 }

@@ -93,6 +93,8 @@ public sealed class MutationTests(ITestOutputHelper output)
         (Mutation.StandbysRetainNothing, Plot.Archives, ["gap"]),
         (Mutation.ArchiveSkipped, Plot.Archives, ["skip"]),
         (Mutation.ShutdownLimited, Plot.Slowness, ["slow"]),
+        (Mutation.FormerPrimaryBacksUp, Plot.BackupRuns, ["backup"]),
+        (Mutation.AbandonedBackupKeptOpen, Plot.BackupRuns, ["backup"]),
     ];
 
     /// <summary>Late seeds that found a mutation. They are tried first, so an outdated entry only costs time.</summary>

@@ -37,6 +37,7 @@ internal sealed partial class Nemesis
             case Plot.Slots: DisturbSlots(); break;
             case Plot.Ailments: Ail(); break;
             case Plot.Backups: RestoreStandby(); break;
+            case Plot.BackupRuns: DisturbBackups(); break;
             case Plot.BestCopy: EndangerData(); break;
             case Plot.Features: DisturbFeatures(); break;
         }

@@ -93,4 +93,6 @@ internal enum Plot
     Mishaps,
     /// <summary>Switchovers pause a pooler, among all random faults.</summary>
     Poolers,
+    /// <summary>Backups and verifications lose their member, their agent or the lease, among all random faults.</summary>
+    BackupRuns,
 }

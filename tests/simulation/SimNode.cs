@@ -60,6 +60,7 @@ internal sealed class SimNode : SimHost
         Watchdog = new(world, this);
         File = new(world, this);
         Upgrade = new(world, this);
+        Backups = new(world, this);
         HasRoom = world.Options.Plot != Plot.BestCopy || world.Rng.Chance(0.7);
     }
 
@@ -71,6 +72,7 @@ internal sealed class SimNode : SimHost
 
     public NodeFile File { get; }
     public UpgradeModel Upgrade { get; }
+    public BackupModel Backups { get; }
     public NodeTraits Traits => File.Traits;
     public WatchdogModel Watchdog { get; }
     public PromiseKeeper Promises { get; }
@@ -131,6 +133,7 @@ internal sealed class SimNode : SimHost
         marks.Forget();
         Upgrade.Forget();
         poolers.Forget();
+        Backups.Forget();
         Pg.Restorer.Forget();
         checkpoints.Preparation = null;
         Promises.Restore();
@@ -174,6 +177,7 @@ internal sealed class SimNode : SimHost
         isSilenced = Broken.Silence(PledgeRules.IsSilenced(output.View!)) || StallRules.IsDown(output.View!);
         Carry(Broken.Say(seen, output));
         Requests = Requests.Settle(output.View!.Report.State, State.Leader == Name, AnswersAsPrimary, seen.Server is PrimaryServer or StandbyServer, "");
+        if (world.Backups.IsOn && AgentUp && HasPostgres && Log.IsCurrent) Backups.Turn();
         ArmTimer(output.WakeAtMs);
     }
 

@@ -260,6 +260,7 @@ internal sealed record SimOptions
                 ChaosMs = 200_000,
             },
             Plot.Orders or Plot.Poolers => options with { BootstrapConfigJson = rng.Pick(ShortTimings), RaftTrouble = false },
+            Plot.BackupRuns => options with { ChaosMs = 90_000 },
             Plot.Ailments => options with { BootstrapConfigJson = rng.Pick(ShortTimings), Guard = true, RaftTrouble = false },
             Plot.Slots =>
                 options with

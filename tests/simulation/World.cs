@@ -37,6 +37,7 @@ internal sealed class World
         Trace = new(LinesKept, options.Traced);
         Rng = new(options.Seed);
         Archive = new(this);
+        Backups = new(this);
         Oracle = new(this);
         Data = new(this);
         Commits = new(this);
@@ -57,6 +58,7 @@ internal sealed class World
     public Trace Trace { get; }
     public DecisionRecord Decisions { get; } = new();
     public ArchiveModel Archive { get; }
+    public BackupOracle Backups { get; }
     public Oracle Oracle { get; }
     public DataOracle Data { get; }
     public CommitLedger Commits { get; }
@@ -145,6 +147,8 @@ internal sealed class World
             throw new InvariantViolation("j", $"{SimOptions.HealBoundMs / 1000} s after healing: {Oracle.WhyNotWhole()}");
         if (Archive.IsOn && !RunUntil(Now + SimOptions.HealBoundMs, () => Oracle.IsWhole() && Archive.WhyIncomplete() is null))
             throw new InvariantViolation("gap", Archive.WhyIncomplete() ?? Oracle.WhyNotWhole()!);
+        if (Backups.IsOn && !RunUntil(Now + SimOptions.HealBoundMs, () => Backups.WhyNotSettled() is null))
+            throw new InvariantViolation("backup", $"after healing, {Backups.WhyNotSettled()}");
         if (!Options.BreaksApply) Oracle.CheckReplay();
     }
 
