@@ -1,0 +1,89 @@
+"""The S3 requests that pgBackRest makes, served from memory on loopback. Each response is delayed."""
+import re
+import ssl
+import subprocess
+import threading
+import time
+from email.utils import formatdate
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+
+class Bucket(ThreadingHTTPServer):
+    request_queue_size = 64
+
+    def __init__(self, directory: Path) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.latency = 0.0
+        self.objects: dict[str, tuple[bytes, float]] = {}
+        self.parts: dict[str, dict[int, bytes]] = {}
+        certificate, key = directory / "s3.crt", directory / "s3.key"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
+                        "-out", certificate, "-keyout", key], check=True, capture_output=True)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
+        self.options = (f"repo1-s3-endpoint=localhost\nrepo1-storage-port={self.server_port}\n"
+                        f"repo1-storage-ca-file={certificate}\nrepo1-s3-uri-style=path\nrepo1-s3-region=us-east-1\n"
+                        "repo1-s3-key=unchecked-key\nrepo1-s3-key-secret=unchecked-secret\n")
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def listing(self, prefix: str, delimiter: str) -> str:
+        entries = set()
+        for key, (content, written) in self.objects.copy().items():
+            if not key.startswith(prefix):
+                continue
+            if delimiter and (end := key.find(delimiter, len(prefix))) >= 0:
+                entries.add(f"<CommonPrefixes><Prefix>{key[:end + 1]}</Prefix></CommonPrefixes>")
+            else:
+                modified = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(written))
+                entries.add(f"<Contents><Key>{key}</Key><LastModified>{modified}</LastModified>"
+                            f"<Size>{len(content)}</Size></Contents>")
+        return f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(sorted(entries))}</ListBucketResult>"
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+    server: Bucket
+
+    def respond(self) -> None:
+        url = urlsplit(self.path)
+        key = unquote(url.path)[1:].partition("/")[2]
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        time.sleep(self.server.latency)
+        content = self.execute(key, dict(parse_qsl(url.query, keep_blank_values=True)), body)
+        self.send_response(404 if content is None else 200)
+        self.send_header("Content-Length", str(len(content or b"")))
+        self.send_header("Last-Modified", formatdate(usegmt=True))
+        self.send_header("ETag", "unchecked")
+        self.end_headers()
+        if content and self.command != "HEAD":
+            self.wfile.write(content)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = respond
+
+    def execute(self, key: str, query: dict[str, str], body: bytes) -> bytes | None:
+        objects, parts = self.server.objects, self.server.parts
+        if "list-type" in query:
+            return self.server.listing(query.get("prefix", ""), query.get("delimiter", "")).encode()
+        if self.command in ("GET", "HEAD"):
+            return objects[key][0] if key in objects else None
+        if "uploads" in query:
+            parts[key] = {}
+            return b"<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
+        if "partNumber" in query:
+            parts[key][int(query["partNumber"])] = body
+        elif "uploadId" in query:
+            objects[key] = b"".join(part for _, part in sorted(parts.pop(key).items())), time.time()
+            return b"<CompleteMultipartUploadResult><ETag>unchecked</ETag></CompleteMultipartUploadResult>"
+        elif self.command == "PUT":
+            objects[key] = body, time.time()
+        else:
+            for deleted in re.findall("<Key>(.*?)</Key>", body.decode()) or [key]:
+                objects.pop(deleted, None)
+        return b""
+
+    def log_message(self, *_: object) -> None:
+        pass
