@@ -60,6 +60,7 @@ nav:
       - membership.md
       - upgrades.md
       - backup.md
+      - barman.md
       - wal-archive.md
       - point-in-time-recovery.md
       - standby-cluster.md

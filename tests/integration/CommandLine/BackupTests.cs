@@ -10,7 +10,7 @@ using Xunit;
 namespace Patroni.Raft.IntegrationTests.CommandLine;
 
 /// <summary>
-/// <c>docs/backup.md</c> and <c>own-pgbackrest.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
+/// <c>docs/barman.md</c> and <c>own-pgbackrest.md</c>, file by file and command by command, with the distribution's pgBackRest and Barman.
 /// Also checks the statements of <c>docs/point-in-time-recovery.md</c>.
 /// </summary>
 public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<BackupTests.Machines>
@@ -89,7 +89,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
     public Task A_cluster_with_Barman_makes_replicas_and_restores_without_helpers_of_Patroni() => machines.RunAsync(async site =>
     {
         (TestCluster cluster, TestNode primary) = (site.Cluster, await site.Cluster.PrimaryAsync());
-        await site.FollowAsync("## Barman", primary);
+        await site.FollowAsync("## Set up Barman", primary);
         Task copying = site.CopyAnewAsync(await cluster.ReplicaAsync(), "barman");
         string before = await site.DropTableAsync(primary);
         string told = await site.MustAsync(primary, $"patroni-raft restore --to '{before}' --method barman --force");
@@ -136,7 +136,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
             Assert.Equal(space + added, new FileInfo(Assert.Single(Directory.GetFileSystemEntries(Path.Combine(kept, "pg_tblspc")))).LinkTarget);
 
             // Barman would write into the tablespace that is in use, were it not told another place.
-            await site.FollowAsync("## Barman", primary);
+            await site.FollowAsync("## Set up Barman", primary);
             before = await site.DropTableAsync(primary, "TABLESPACE space");
             told = await site.MustAsync(primary, $"patroni-raft restore --to '{before}' --method barman --force");
             Assert.Equal("3", (await site.MustAsync(primary, Psql(told) + " -Atc 'SELECT count(*) FROM orders'")).Trim());
@@ -186,7 +186,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         private readonly ProductOnPath product = new("patroni-raft");
         private readonly string[] page =
             [.. File.ReadAllLines(RunbookTests.PathOf("../tests/integration/CommandLine/own-pgbackrest.md")), "## End",
-                .. File.ReadAllLines(RunbookTests.PathOf("backup.md")), "## End"];
+                .. File.ReadAllLines(RunbookTests.PathOf("barman.md")), "## End"];
 
         public Site()
         {
@@ -234,7 +234,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
         public async Task FollowAsync(string chapter, TestNode primary)
         {
             int begin = Array.IndexOf(page, chapter), end = Array.FindIndex(page, begin + 1, static line => line.StartsWith("## ", StringComparison.Ordinal));
-            Assert.True(begin >= 0 && end > begin, $"backup.md has no chapter '{chapter}'");
+            Assert.True(begin >= 0 && end > begin, $"barman.md has no chapter '{chapter}'");
             for (int i = begin; i < end; i++)
                 if (page[i].StartsWith("```", StringComparison.Ordinal) && page[i].Length > 3 && page[i] != "```console")
                 {
@@ -246,7 +246,7 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
             {
                 string shown = await MustAsync(primary, step.Command.Replace("/etc/patroni-raft", Etc, StringComparison.Ordinal));
                 if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference)
-                    Assert.Fail($"backup.md:{begin + step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{shown}");
+                    Assert.Fail($"barman.md:{begin + step.Line}: '{step.Command}' shows something else.\n{difference}\nall of it:\n{shown}");
                 await ReconfiguredAsync(primary);
             }
         }
