@@ -3,6 +3,7 @@ using System.Text.Json;
 using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Agent.Instance;
 using Patroni.Raft.Agent.Raft;
+using Patroni.Raft.Agent.Rehearsals;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
@@ -27,7 +28,7 @@ internal sealed class NodeLook(NodeParts parts, Voter voter)
         + "until you fix the command: see the PostgreSQL log";
     private readonly StartingStandbyMonitor starting = new(parts.Instance);
     private readonly CollationMonitor collations = new(parts.Instance, parts.Ending);
-    private readonly RehearsalMonitor rehearsals = new(parts.Instance, parts.Configuration.TakeAgain, parts.Ending);
+    private readonly RehearsalMonitor rehearsals = new(parts.Instance, voter.Configuration, parts.Configuration.TakeAgain, parts.Ending);
     private readonly VoterLinkMonitor links = new(voter.Jobs, voter.Links.FindUnansweredAsync);
     private readonly BootstrapEditTracker bootstrapEdits = new();
     private (NodeConfiguration Node, PostgresSettings Postgres, NodeTraits Traits)? traits;

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Jobs;
 using Patroni.Raft.Postgres;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Provisioning;
@@ -24,11 +25,11 @@ public static class FailureChecklist
         {
             try
             {
-                return await Task.Run(run, cancellation).WaitAsync(Limit, cancellation);
+                return await BackgroundJobs.OffloadAsync(run).WaitAsync(Limit, cancellation);
             }
             catch (Exception error) when (error is TimeoutException or IOException)
             {
-                return new(check, Warning, "not checked, because a disk or a server fails or hangs; run 'patroni-raft list'");
+                return NotChecked(check, "a disk or a server fails or hangs; run 'patroni-raft list'");
             }
         }
 
@@ -70,7 +71,7 @@ public static class FailureChecklist
     private static Finding OfLog(PostgresSettings settings) =>
         CancelledCommits.Count(settings.DataDir, Path.Combine(settings.StateDirectory, "postgresql.log"), DateTime.Now.AddDays(-1)) switch
         {
-            null => new(Cancelled, Ok, "not checked, because the agent has no log file of this PostgreSQL"),
+            null => NotChecked(Cancelled, "the agent has no log file of this PostgreSQL", Ok),
             0 => new(Cancelled, Ok, "the PostgreSQL log shows no cancelled commit in the last day"),
             var count => new(Cancelled, Warning, $"cancelled commits in the last day: {count}; {CancelledCommits.Advice}"),
         };

@@ -1,5 +1,5 @@
 using Patroni.Raft.Linux;
-using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Rehearsals;
 using Patroni.Raft.Postgres.Setup;
 using static Patroni.Raft.Agent.Setup.Finding;
 
@@ -23,7 +23,7 @@ public static class InstallationChecks
 
         yield return installed.MissingExtensions(server) switch
         {
-            null => new("extensions", Warning, $"not checked, because the extension directory of {installed.BinDirectory} was not found"),
+            null => NotChecked("extensions", $"the extension directory of {installed.BinDirectory} was not found"),
             [] when server.UnreadDatabases > 0 =>
                 new("extensions", Warning, $"{server.UnreadDatabases} databases were not checked, because the agent could not query them"),
             [] => new("extensions", Ok, "all extensions in use are installed"),
@@ -36,9 +36,9 @@ public static class InstallationChecks
         if (server.Settings["ssl"] != "on") yield break;
 
         // A relative path is inside the data directory, which is cloned.
-        IEnumerable<string> files = new[] { "ssl_cert_file", "ssl_key_file", "ssl_ca_file" }.Select(name => server.Settings[name]).Where(Path.IsPathRooted);
+        IEnumerable<string> files = StartFiles.TlsFilesIn(server.Settings).Where(Path.IsPathRooted);
         yield return Of("certificates", "the TLS files of PostgreSQL exist", Failed,
-            List("PostgreSQL has ssl = on, and needs these files: ", files.Where(static path => !ServerCertificate.IsManaged(path) && !File.Exists(path))));
+            List("PostgreSQL has ssl = on, and needs these files: ", files.Where(StartFiles.IsUnreadable)));
     }
 
     private static string? List(string lead, IEnumerable<string> items) => string.Join(", ", items) is { Length: > 0 } text ? lead + text : null;

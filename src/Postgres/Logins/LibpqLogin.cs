@@ -124,6 +124,6 @@ internal static class LibpqLogin
         error is CryptographicException or FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException
             or NpgsqlException { InnerException: AuthenticationException };
 
-    private static NpgsqlException TlsError(Exception failure) =>
+    private static TlsLoginException TlsError(Exception failure) =>
         new($"TLS failed: {ErrorText.Of(failure.GetBaseException())}");
 }

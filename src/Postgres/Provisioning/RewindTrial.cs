@@ -5,15 +5,21 @@ namespace Patroni.Raft.Postgres.Provisioning;
 /// <summary>Runs the checks that precede a rewind while the local server keeps running. Changes nothing.</summary>
 public static class RewindTrial
 {
+    /// <summary>The obstacle of a server that does not log the changes which pg_rewind needs.</summary>
+    public const string NoHints = "data checksums and wal_log_hints are off; turn wal_log_hints on and restart";
+
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(10);
+
+    /// <summary>Why pg_rewind cannot run, with the remedy; or null.</summary>
+    public static string? WhyNoProgram(PostgresSettings settings) =>
+        Rewinder.WhyNoProgram(settings) is { } missing ? $"{missing}; install the PostgreSQL server package again" : null;
 
     /// <summary>The obstacle with its remedy, or null. Without a source, only the local conditions are checked.</summary>
     public static async Task<string?> FindObstacleAsync(PostgresSettings settings, PostgresAddress? source, CancellationToken cancellation)
     {
         if (!settings.UsePgRewind) return "use_pg_rewind is off; turn it on with 'patroni-raft edit-config', or in the node's file if it is set there";
-        if (Rewinder.WhyNoProgram(settings) is { } missing) return $"{missing}; install the PostgreSQL server package again";
-        if (await DataDirectory.ReadControlDataAsync(settings, cancellation) is ({ AllowsRewind: false }, _))
-            return "data checksums and wal_log_hints are off; turn wal_log_hints on and restart";
+        if (WhyNoProgram(settings) is { } missing) return missing;
+        if (await DataDirectory.ReadControlDataAsync(settings, cancellation) is ({ AllowsRewind: false }, _)) return NoHints;
         if (source is not { } address) return null;
         (LeaderInspection? inspected, string? error) = await LeaderInspection.ReadAsync(address, settings, Limit, cancellation);
         if (inspected is null) return $"{error}; check the password and the pg_hba rule of user {settings.RewindCredentials.Username}";

@@ -1,7 +1,6 @@
 using Patroni.Raft.Linux;
 using Patroni.Raft.Postgres.Backups;
 using Patroni.Raft.Postgres.Directories;
-using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.StateMachine.Members;
 using Patroni.Raft.StateMachine.State;
 
@@ -25,15 +24,48 @@ public static class RepositoryRehearsal
             ? $"{directory} is missing or not accessible; mount the backup repository on this machine, as on the other members"
             : DirectoryAccess.WhyNotWritten(directory) is { } denied ? $"{denied}; correct the owner or the mount options" : null;
 
-    /// <summary>Returns null if the repository works or could not be checked.</summary>
+    /// <summary>Returns null if the repository works.</summary>
     public static async Task<RehearsalFailure?> RunAsync(BackupRepository repository, CancellationToken cancellation)
     {
         // A new member receives these files shortly after its start.
-        if (!File.Exists(repository.OptionsFile) || !File.Exists(repository.ConfigFile)) return null;
-        string? obstacle = Executable.WhyNotRun(BackupRepository.Program) is not null ? "pgBackRest cannot be run; install the package pgbackrest"
-            : ArchiveDirectory(repository) is { } directory ? WhyNotMounted(directory)
-            : await WhyNotListedAsync(repository, cancellation);
-        return obstacle is null ? null : new(ProblemCodes.Repository, $"this member cannot archive WAL as a primary: {obstacle}");
+        if (!File.Exists(repository.OptionsFile) || !File.Exists(repository.ConfigFile))
+        {
+            return RehearsalFailure.NotChecked(ProblemCodes.Repository,
+                "this member lacks the options of the backup repository; start the other members, or run 'patroni-raft backup setup' again");
+        }
+        try
+        {
+            string? obstacle = await WhyNoProgramAsync(repository, cancellation) ?? (ArchiveDirectory(repository) is { } directory
+                ? WhyNotMounted(directory) ?? WhyIncomplete(repository, directory)
+                : await WhyNotListedAsync(repository, cancellation));
+            return obstacle is null ? null : new(ProblemCodes.Repository, $"this member cannot use the backup repository: {obstacle}");
+        }
+        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
+        {
+            return RehearsalFailure.NotChecked(ProblemCodes.Repository,
+                $"the backup repository does not answer in time; check this machine's access to {repository.Location}");
+        }
+    }
+
+    private static async Task<string?> WhyNoProgramAsync(BackupRepository repository, CancellationToken cancellation)
+    {
+        if ((await ProgramTrial.RunAsync(BackupRepository.Program, "version", cancellation)).Obstacle is { } obstacle)
+            return $"{obstacle}; install the package pgbackrest";
+        string? stop = new[] { repository.Stanza, "all" }.Select(name => $"{repository.Home}/lock/{name}.stop").FirstOrDefault(File.Exists);
+        return stop is null ? null : $"'pgbackrest stop' was run on this machine; delete {stop}";
+    }
+
+    /// <summary>Opens the catalogs, because cached attributes can hide a file server that is gone.</summary>
+    private static string? WhyIncomplete(BackupRepository repository, string archive)
+    {
+        foreach (string kind in (string[])["archive", "backup"])
+        {
+            string directory = Path.Combine(repository.Location, kind, repository.Stanza), catalog = $"{directory}/{kind}.info";
+            if (WhyNotMounted(directory) is { } obstacle) return obstacle;
+            if ((DurableFile.TryRead(catalog) ?? DurableFile.TryRead(catalog + ".copy")) is null)
+                return $"{catalog} is missing or unreadable; restore the file, or run 'patroni-raft backup setup' with a new path";
+        }
+        return Directory.EnumerateDirectories(archive, "*-*").Select(WhyNotMounted).FirstOrDefault(static obstacle => obstacle is not null);
     }
 
     private static async Task<string?> WhyNotListedAsync(BackupRepository repository, CancellationToken cancellation)
@@ -49,10 +81,6 @@ public static class RepositoryRehearsal
         catch (IOException error)
         {
             return $"{ErrorText.Of(error)}; check this machine's access to {repository.Location}";
-        }
-        catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
-        {
-            return null;
         }
     }
 }

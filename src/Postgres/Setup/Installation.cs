@@ -33,10 +33,13 @@ public sealed partial record Installation(string BinDirectory, int Major, int Mi
         ToolResult result = await Tool.RunAsync(
             new() { File = Path.Combine(binDirectory, "postgres"), Arguments = ["--version"], WorkingDirectory = "/", Environment = Tool.CLocale },
             TimeSpan.FromSeconds(30), cancellation: cancellation);
-        return result.IsSuccess && VersionText().Match(result.Output) is { Success: true } match
-            ? new(binDirectory, int.Parse(match.Groups[1].Value), int.Parse("0" + match.Groups[2].Value))
-            : null;
+        return result.IsSuccess ? Parse(binDirectory, result.Output) : null;
     }
+
+    /// <summary>The server whose program has printed this version. Null for any other text.</summary>
+    internal static Installation? Parse(string binDirectory, string version) => VersionText().Match(version) is { Success: true } match
+        ? new(binDirectory, int.Parse(match.Groups[1].Value), int.Parse("0" + match.Groups[2].Value))
+        : null;
 
     /// <summary>The extensions that a server uses and that are not installed here. Null if their directory is not found.</summary>
     public IReadOnlyList<string>? MissingExtensions(ServerInventory server)

@@ -19,6 +19,8 @@ public static class RehearsalRules
     [
         ProblemCodes.LoginsFail, ProblemCodes.RefusesAgent, ProblemCodes.ReplicationLogin, ProblemCodes.StartFiles,
         ProblemCodes.Repository, ProblemCodes.Subscription, ProblemCodes.RewindUnusable, ProblemCodes.InnerTablespace,
+        ProblemCodes.Overridden, ProblemCodes.DamagedPages, ProblemCodes.Installation, ProblemCodes.UnreadableData,
+        ProblemCodes.AgentFiles, ProblemCodes.OtherUnit, ProblemCodes.Certificate, ProblemCodes.Durability, ProblemCodes.AgentService,
     ];
 
     /// <summary>The running servers that a member may have to follow. All are voters, so the logins grow linearly with the non-voters.</summary>

@@ -21,4 +21,11 @@ public sealed record RehearsalObservation(ImmutableArray<RehearsalFailure> Failu
 
     /// <summary>While all new logins fail: whether the upstream has accepted a new replication login.</summary>
     public bool UpstreamAccepts { get; init; }
+
+    /// <summary>Divides confirmed results. A code that has a definite failure is not also listed as not checked.</summary>
+    public static RehearsalObservation Of(ImmutableArray<RehearsalFailure> results)
+    {
+        ImmutableArray<RehearsalFailure> failures = results.RemoveAll(static result => !result.IsDefinite);
+        return new(failures) { NotChecked = [.. results.ExceptBy(failures.Select(static one => one.Code), static one => one.Code)] };
+    }
 }

@@ -9,6 +9,16 @@ public static class ProblemCodes
 {
     /// <summary>The addresses of the <c>vip</c> section cannot be set or removed.</summary>
     public const string Address = "vip.failed";
+    /// <summary>The configuration file or the Raft directory has changed, so the agent might not rejoin after a restart.</summary>
+    public const string AgentFiles = "agent.start-files";
+    /// <summary>systemd would not start the agent after a reboot or a crash.</summary>
+    public const string AgentService = "agent.service";
+    /// <summary>Pages on this member have failed their checksums.</summary>
+    public const string DamagedPages = "data.checksums";
+    /// <summary>fsync or full_page_writes is off, so a crash can corrupt the data.</summary>
+    public const string Durability = "postgres.durability";
+    /// <summary>An extension or a locale that a database uses is not installed on this member.</summary>
+    public const string Installation = "postgres.installation";
     /// <summary>The interface of the <c>vip</c> section is down, so clients could not reach the addresses on this node.</summary>
     public const string NoCarrier = "vip.no-carrier";
     /// <summary>The member archives WAL of a former primary in the background.</summary>
@@ -73,6 +83,10 @@ public static class ProblemCodes
     public const string NoQuorum = "quorum.lost";
     /// <summary>A replica does not stream from a running upstream, for an unknown reason.</summary>
     public const string NotStreaming = "replication.not-streaming";
+    /// <summary>Another systemd unit can stop PostgreSQL, or start a fenced primary.</summary>
+    public const string OtherUnit = "postgres.other-unit";
+    /// <summary>A value from ALTER SYSTEM would break writes, replication or archiving while this member is the primary.</summary>
+    public const string Overridden = "config.overridden";
     /// <summary>PostgreSQL refuses the agent's connection.</summary>
     public const string RefusesAgent = "postgres.refuses-agent";
     /// <summary>A requested re-clone failed, and the old data was kept.</summary>
@@ -117,6 +131,8 @@ public static class ProblemCodes
     public const string SynchronousNames = "sync.not-applied";
     /// <summary>A note that was recorded below feature level 7.</summary>
     public const string Unclassified = "unclassified";
+    /// <summary>A file in the data directory is unreadable, so backups, clones and pg_rewind can fail.</summary>
+    public const string UnreadableData = "data.unreadable";
     /// <summary>After a change of the major version, the member does not use the WAL archive yet.</summary>
     public const string UpgradeHook = "upgrade.hook";
     /// <summary>The data of the other major version cannot be deleted.</summary>

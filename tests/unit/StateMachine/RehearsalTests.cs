@@ -31,6 +31,22 @@ public sealed class RehearsalTests
     }
 
     [Fact]
+    public void Check_without_a_result_is_no_failure_and_keeps_its_message()
+    {
+        RehearsalFailure rejected = new(ProblemCodes.ReplicationLogin, "rejected", B);
+        RehearsalFailure slow = RehearsalFailure.NotChecked(rejected.Code, "timed out", B);
+        RehearsalTracker once = RehearsalTracker.None.Observe([slow]);
+        Assert.Empty(once.Confirmed);
+        Assert.Empty(once.Observe([rejected]).Confirmed);
+
+        RehearsalTracker lasting = once.Observe([slow]).Observe([slow with { Message = "too many connections" }]);
+        RehearsalObservation seen = RehearsalObservation.Of(lasting.Confirmed.Add(slow with { Target = C }));
+        Assert.Equal(slow, Assert.Single(seen.NotChecked));
+        Assert.Empty(seen.Failures);
+        Assert.Equal(RehearsalTracker.None.PauseMs, lasting.PauseMs);
+    }
+
+    [Fact]
     public void Members_log_in_only_at_possible_primaries()
     {
         string Targets(ClusterState state, NodeName self, bool hbaDependsOnRole = false) =>

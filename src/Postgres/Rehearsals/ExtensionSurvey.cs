@@ -1,0 +1,47 @@
+using Npgsql;
+using Patroni.Raft.Linux;
+using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Logins;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Rehearsals;
+
+/// <summary>Knows the extensions in use. It visits one database in each round, so many databases cost no more than one.</summary>
+public sealed class ExtensionSurvey
+{
+    private const long RejectedPauseMs = 3_600_000;
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(5);
+    private Dictionary<string, (long DueMs, string[] Extensions)> databases = [];
+
+    /// <summary>Returns each known extension with one database that has it. One call runs at a time.</summary>
+    public async Task<IReadOnlyDictionary<string, string>> ContinueAsync(
+        PostgresSettings settings, ServerFacts server, CancellationToken cancellation)
+    {
+        databases = server.Lists["database"].Distinct().ToDictionary(static name => name, name => databases.GetValueOrDefault(name, (0, [])));
+        if (databases.Keys.MinBy(name => databases[name].DueMs) is { } next && databases[next].DueMs <= BootClock.NowMs)
+            await VisitAsync(settings, next, cancellation);
+        Dictionary<string, string> used = server.Lists["extension"].Distinct().ToDictionary(static name => name, _ => settings.Database);
+        foreach ((string database, (_, string[] extensions)) in databases)
+            foreach (string name in extensions) used.TryAdd(name, database);
+        return used;
+    }
+
+    private async Task VisitAsync(PostgresSettings settings, string database, CancellationToken cancellation)
+    {
+        try
+        {
+            using QueryTimeout timeout = new(Limit, cancellation);
+            await using LocalServer server = LocalServer.Of(settings with { Database = database }, Limit);
+            await using NpgsqlConnection connection = await server.OpenAsync(timeout);
+            List<string[]> rows = await InventoryReader.RowsAsync(connection, "SELECT extname::text FROM pg_extension", timeout.Token);
+            databases[database] = (BootClock.NowMs, [.. rows.Select(static row => row[0])]);
+        }
+        catch (Exception error) when (InstanceCommands.IsExpected(error))
+        {
+            // pg_hba may keep the agent out of a database, and each attempt leaves a line in the log.
+            databases[database] = LoginRehearsal.IsRejection(error)
+                ? (BootClock.NowMs + RejectedPauseMs, [])
+                : (BootClock.NowMs, databases[database].Extensions);
+        }
+    }
+}

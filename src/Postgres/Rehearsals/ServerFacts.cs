@@ -1,0 +1,60 @@
+using System.Collections.Immutable;
+using Npgsql;
+using Patroni.Raft.Postgres.Configuration;
+using Patroni.Raft.Postgres.Inventory;
+using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Postgres.Status;
+
+namespace Patroni.Raft.Postgres.Rehearsals;
+
+/// <summary>What a round reads from the local server.</summary>
+/// <param name="Major">The major version.</param>
+/// <param name="InRecovery">Whether the server is a standby.</param>
+/// <param name="NextStart">The values that the checked parameters would have after a restart.</param>
+/// <param name="Lists">Names by their kind, as <see cref="ListsSql"/> selects them.</param>
+public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDictionary<string, string> NextStart, ILookup<string, string> Lists)
+{
+    // The last line for a parameter wins. A parameter that has left the files returns to its default.
+    private const string NextStartSql = """
+        SELECT s.name, s.vartype, CASE WHEN s.source = 'command line' OR s.name IN ('config_file', 'hba_file') THEN s.setting
+          ELSE coalesce(f.setting, CASE WHEN s.source = 'configuration file' THEN s.boot_val ELSE s.setting END) END
+        FROM pg_settings s LEFT JOIN (
+          SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings ORDER BY lower(name), seqno DESC
+        ) f USING (name)
+        WHERE s.name LIKE 'ssl%' AND s.context = 'sighup' OR s.name LIKE '%preload_libraries' OR s.name IN ('archive_library',
+          'dynamic_library_path', 'extension_control_path', 'config_file', 'hba_file', 'unix_socket_directories', 'logging_collector',
+          'log_directory', 'log_filename', 'min_wal_size', 'max_wal_size', 'fsync', 'full_page_writes', 'data_checksums',
+          'wal_log_hints', 'lc_messages', 'lc_monetary', 'lc_numeric', 'lc_time')
+        """;
+
+    // A session in a template would delay CREATE DATABASE.
+    private const string ListsSql = """
+        SELECT 'locale', unnest(ARRAY[datcollate::text, datctype::text]) FROM pg_database
+        UNION SELECT 'database', datname::text FROM pg_database WHERE datallowconn AND NOT datistemplate AND datname <> current_database()
+        UNION SELECT 'damaged', datname::text FROM pg_database WHERE pg_stat_get_db_checksum_failures(oid) > 0
+        UNION SELECT 'damaged', 'the shared catalogs' WHERE pg_stat_get_db_checksum_failures(0) > 0
+        UNION SELECT 'extension', extname::text FROM pg_extension
+        UNION SELECT 'receiver', setting || '/libpqwalreceiver.so' FROM pg_config
+          WHERE name = 'PKGLIBDIR' AND pg_stat_file(setting || '/libpqwalreceiver.so', true) IS NULL
+        UNION SELECT 'recovery', '' WHERE pg_is_in_recovery()
+        """;
+
+    /// <summary>The facts as the checks of <c>doctor</c> take them. The parts about authentication are empty.</summary>
+    public ServerInventory ToInventory(IReadOnlyDictionary<string, string> extensions)
+    {
+        IEnumerable<string> configured = NextStart.Where(static one => one is { Key: ['l', 'c', '_', ..], Value: not "" }).Select(static one => one.Value);
+        return new(Major * 10_000, NextStart, extensions, [.. Lists["locale"].Union(configured)], 0, [], 0, [.. Lists["damaged"]]);
+    }
+
+    internal static async Task<ServerFacts> ReadAsync(NpgsqlConnection connection, CancellationToken cancellation)
+    {
+        static string Value(string[] row) => row[1] == "bool" && ParameterValue.ParseBool(row[2]) is { } flag ? (flag ? "on" : "off") : row[2];
+
+        List<string[]> parameters = await InventoryReader.RowsAsync(connection, NextStartSql, cancellation);
+        List<string[]> names = await InventoryReader.RowsAsync(connection,
+            $"SELECT kind, {CatalogNames.Bytes("name")} FROM ({ListsSql}) list (kind, name) ORDER BY 1, 2", cancellation);
+        ILookup<string, string> lists = names.ToLookup(static row => row[0], static row => row[1]);
+        return new(connection.PostgreSqlVersion.Major, lists.Contains("recovery"),
+            ServerParameters.Of(parameters.Select(static row => KeyValuePair.Create(row[0], Value(row)))), lists);
+    }
+}
