@@ -73,6 +73,7 @@ public sealed class ProfileTests
         watch.Restart();
         HarnessNode[] lost = [];
         if (Mode == "lasting") await InjectFaultsAsync(cluster, profile);
+        else if (Mode == "quiet") await WatchReportsAsync(profile);
         else await MakeChangesAsync(profile);
         if (Mode == "short") lost = [await LosePrimaryAsync(cluster, profile)];
         Say("the oracle checks the data");
@@ -94,6 +95,17 @@ public sealed class ProfileTests
             Fail(disruptions.Judge(await changes.MakeAsync(change)));
             Say($"  settled; longest pause behind the proxy {profile.Writer.LongestGapSince(since).TotalSeconds:F1} s");
         }
+    }
+
+    /// <summary>Slowness alone must cause no problem, and must leave no check without a result.</summary>
+    private async Task WatchReportsAsync(ProductionProfile profile)
+    {
+        await PrepareAsync(profile, "no change");
+        HarnessNode primary = await profile.PrimaryAsync();
+        HashSet<string> reported = [];
+        using PeriodicTimer rate = new(TimeSpan.FromSeconds(1));
+        for (var quiet = Stopwatch.StartNew(); quiet.Elapsed.TotalMinutes < Minutes; await rate.WaitForNextTickAsync())
+            Fail(MemberReports.In((await primary.GetAsync("/cluster")).Json!).Where(reported.Add));
     }
 
     /// <summary>The primary is lost for good while its archiver is behind.</summary>
@@ -138,7 +150,7 @@ public sealed class ProfileTests
     /// <summary>Sets the slowness, and gives the archiver and the checkpointer work.</summary>
     private async Task PrepareAsync(ProductionProfile profile, string next)
     {
-        Slowness slowness = Mode == "short" ? bounds : bounds.Draw(random);
+        Slowness slowness = Mode is "short" or "quiet" ? bounds : bounds.Draw(random);
         Say($"{next} with {slowness}");
         await profile.SlowDownAsync(slowness);
         await profile.DirtyPagesAsync();
