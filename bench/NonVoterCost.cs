@@ -80,7 +80,7 @@ internal static class NonVoterCost
         return seconds;
     }
 
-    private static void Configure(NodeAddress node, JsonObject settings, NodeAddress[] voting)
+    public static void Configure(NodeAddress node, JsonObject settings, NodeAddress[] voting)
     {
         var parameters = settings["bootstrap"]!["dcs"]!["postgresql"]!["parameters"]!;
         parameters["max_wal_senders"] = parameters["max_replication_slots"]!.DeepClone();

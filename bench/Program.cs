@@ -12,7 +12,7 @@ const string Usage = """
                                   default: patroni,ours,http. With --only load: postgres (alone), patroni, ours; default: all three
       --only NAME[,NAME...]       only these figures (names as in the raw file, e.g. Switchover,HostCrashTtl20), or groups of them:
                                   synchronous, transport, footprint, sites, slots;
-                                  faults, probes, load, rolling, upgrade, non-voters, profile, tls, rejoin and site-faults
+                                  faults, probes, load, rolling, upgrade, non-voters, profile, tls, rehearsals, rejoin and site-faults
                                   run only when named, and print their own tables
       --non-voters N              non-voters beside five voters, with --only non-voters (default 25)
       --rollouts N                rolling restarts and switchovers, with --only rolling (default 20)
@@ -105,7 +105,7 @@ var options = new BenchOptions(
         _ => throw new ArgumentException($"There is no system {name}."),
     })],
     !systems.Contains("patroni"),
-    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "site-faults", "tls"])
+    only.Length > 0 ? [.. only.Except(["faults", "probes", "load", "rolling", "upgrade", "non-voters", "profile", "rejoin", "site-faults", "tls", "rehearsals"])
         .SelectMany(Figures.Parse)] : null,
     Number("runs", 5), TimeSpan.FromSeconds(Number("commit-seconds", 10)), TimeSpan.FromSeconds(Number("idle-seconds", 60)),
     TimeSpan.FromSeconds(Number("load-seconds", 10)), TimeSpan.FromSeconds(Number("lease-seconds", 60)));
@@ -136,6 +136,11 @@ try
     if (only.Contains("non-voters"))
     {
         await NonVoterCost.PrintAsync(workplace, Math.Max(1, Number("non-voters", 25)), options.IdleDuration, options.Repetitions, stop.Token);
+    }
+
+    if (only.Contains("rehearsals"))
+    {
+        exitCode = await RehearsalCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("tls"))
