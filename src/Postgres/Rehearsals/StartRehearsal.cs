@@ -23,7 +23,8 @@ public sealed class StartRehearsal
     {
         var own = new UserFiles(settings);
         return DurableFile.TryRead(own.Configuration)?.StartsWith(UserFiles.HeaderStart, StringComparison.Ordinal) != true
-            || (!File.Exists(own.Hba) && !settings.Parameters.ContainsKey("hba_file"));
+            || (!File.Exists(own.Hba) && !settings.Parameters.ContainsKey("hba_file"))
+            || (!File.Exists(own.Ident) && !settings.Parameters.ContainsKey("ident_file"));
     }
 
     /// <summary>Runs a round. Without the server's facts, only programs and directories are checked.</summary>

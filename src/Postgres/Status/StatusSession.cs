@@ -182,12 +182,12 @@ internal sealed class StatusSession : IAsyncDisposable
         SELECT pg_catalog.concat({FileOf("h", "hba_file", "pg_hba.conf", major)}, ' line ', h.line_number, ': ',
           CASE WHEN h.error NOT LIKE '%record cannot match because%' THEN h.error ELSE 'an option has an invalid value' END,
           ', and would not start with it') AS text, -2 AS number
-        FROM pg_catalog.pg_hba_file_rules h WHERE {IsUnreadable}
+        FROM pg_catalog.pg_hba_file_rules h WHERE {Exists("hba_file")} AND {IsUnreadable}
         UNION ALL
         {(major >= 15 ? $"""
             SELECT pg_catalog.concat({FileOf("i", "ident_file", "pg_ident.conf", major)}, ' line ', i.line_number, ': ', i.error,
               ', and would know no map at all after a restart'), -1
-            FROM pg_catalog.pg_ident_file_mappings i WHERE i.error IS NOT NULL
+            FROM pg_catalog.pg_ident_file_mappings i WHERE {Exists("ident_file")} AND i.error IS NOT NULL
             UNION ALL
             """ : "")}
         SELECT pg_catalog.concat_ws(' ', coalesce(f.name || ' = ' || pg_catalog.quote_literal(f.setting), 'the text'),
@@ -197,6 +197,13 @@ internal sealed class StatusSession : IAsyncDisposable
           AND (SELECT s.pending_restart FROM pg_catalog.pg_settings s WHERE pg_catalog.lower(s.name) = pg_catalog.lower(f.name)) IS NOT TRUE
         ) e ORDER BY e.number
         """;
+
+    /// <summary>
+    /// The view of a missing file raises a system error, after which Npgsql closes the connection. PostgreSQL evaluates this
+    /// subquery before it reads the view.
+    /// </summary>
+    private static string Exists(string setting) =>
+        $"(SELECT (pg_catalog.pg_stat_file(pg_catalog.current_setting('{setting}'), true)).size IS NOT NULL)";
 
     /// <summary>The file in which a row's line stands: from version 16 on either may include others.</summary>
     private static string FileOf(string row, string setting, string name, int major) =>

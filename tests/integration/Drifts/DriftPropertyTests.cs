@@ -35,7 +35,7 @@ public sealed class DriftPropertyTests
             }
             catch (InvalidOperationException error) when (current is not null)
             {
-                failures.Add($"FAILED {string.Join('|', current)} with DRIFT_SEED={Seed}: {error.Message}\n{cluster!.Seen?.ToJsonString()}");
+                failures.Add($"FAILED {string.Join('|', current)} with DRIFT_SEED={Seed}: {error.Message}\nLast seen: {cluster!.Seen?.ToJsonString()}");
                 Record(failures[^1]);
             }
             finally
