@@ -16,7 +16,7 @@ public sealed record ServerFacts(int Major, bool InRecovery, ImmutableSortedDict
 {
     // The last line for a parameter wins. A parameter that has left the files returns to its default.
     private const string NextStartSql = """
-        SELECT s.name, s.vartype, CASE WHEN s.source = 'command line' OR s.name IN ('config_file', 'hba_file') THEN s.setting
+        SELECT s.name, s.vartype, CASE WHEN s.source = 'command line' OR s.name = 'config_file' THEN s.setting
           ELSE coalesce(f.setting, CASE WHEN s.source = 'configuration file' THEN s.boot_val ELSE s.setting END) END
         FROM pg_settings s LEFT JOIN (
           SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings ORDER BY lower(name), seqno DESC

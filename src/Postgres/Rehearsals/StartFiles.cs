@@ -57,7 +57,7 @@ public static class StartFiles
     {
         string[] files = [parameters["config_file"], parameters["hba_file"], .. TlsFilesIn(parameters)];
         foreach (string file in files.Select(file => Path.Combine(settings.DataDir, file)).Where(IsUnreadable))
-            yield return Unreadable(file);
+            yield return $"{Unreadable(file)}, or correct the parameter that names it";
         foreach (string directory in parameters["unix_socket_directories"].Split(',').Select(static one => one.Trim(' ', '"')).Where(Path.IsPathRooted))
         {
             // The agent creates only the directories of its own configuration.

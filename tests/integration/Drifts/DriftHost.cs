@@ -78,7 +78,7 @@ internal sealed class DriftHost(string root, SetupNode node) : IDisposable
 
     public Task<Printed> TryAsync(string script) => Product.RunProgramAsync(root, "env",
     [
-        .. Prefix, .. passwords, $"ROOT={root}", $"NAME={Name}", $"PORT={node.Port}", $"API_PORT={node.ApiPort}",
+        .. Prefix, .. passwords, $"ROOT={root}", $"NAME={Name}", $"PORT={node.Port}",
         $"SPARE_PORT={sparePort}", $"PRODUCT={Product.Program}", $"PG_BIN_DIR={Product.PostgresBinaries}",
         "bash", "-euc", $". \"$0\"; {script}", Path.Combine(Drift.Folder, "host.sh"),
     ], seconds: 240);

@@ -21,6 +21,7 @@ keep() { cp -a "$1" "$KEPT" && echo "$1" >"$KEPT.path"; }
 remove() { mv -T "$1" "$KEPT" && echo "$1" >"$KEPT.path"; }
 restore() { mv -fT "$KEPT" "$(<"$KEPT.path")"; }
 edit_file() { keep "$FILE" && sed -Ei "$1" "$FILE"; }
+other_node() { if [ "$NAME" = n1 ]; then echo "$ROOT/n2"; else echo "$ROOT/n1"; fi; }
 installed() { find "$HOST" -name "$1"; }
 set_clock_ahead() { printf '%b' "\\0$(printf %o "$1")" 1<>"$HOST/clock"; }
 
