@@ -8,7 +8,10 @@ namespace Patroni.Raft.Agent.Tls;
 /// <param name="Order">A certificate to issue.</param>
 /// <param name="State">A state that the node is to take.</param>
 /// <param name="Goal">A mode whose preconditions the node is to check.</param>
-public sealed record TlsRequest(bool WantsKeys = false, CertificateOrder? Order = null, TlsState? State = null, TlsMode? Goal = null);
+/// <param name="WantsConfiguration">Whether the reply includes the dynamic configuration, for a new standby cluster.</param>
+public sealed record TlsRequest(
+    bool WantsKeys = false, CertificateOrder? Order = null, TlsState? State = null, TlsMode? Goal = null,
+    bool WantsConfiguration = false);
 
 /// <summary>The reply to a <see cref="TlsRequest"/>.</summary>
 /// <param name="Members">All nodes of the cluster.</param>
@@ -19,9 +22,10 @@ public sealed record TlsRequest(bool WantsKeys = false, CertificateOrder? Order 
 /// <param name="HasOwnCertificate">Whether the operator provides the certificate of PostgreSQL.</param>
 /// <param name="VirtualAddress">The first virtual IP.</param>
 /// <param name="IsRequired">Whether the node requires TLS, also if it has lost its state.</param>
+/// <param name="Configuration">The dynamic configuration as JSON, on request. It can contain secrets.</param>
 public sealed record TlsReply(
     IReadOnlyList<TlsMember> Members, TlsState? State = null, string? Certificate = null, string? Refusal = null, string? Pending = null,
-    bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false);
+    bool HasOwnCertificate = false, string? VirtualAddress = null, bool IsRequired = false, string? Configuration = null);
 
 /// <summary>A node, with the address of its PostgreSQL if that is known.</summary>
 public sealed record TlsMember(string Name, string ApiUrl, bool IsWitness, string? Host = null, int? Port = null);

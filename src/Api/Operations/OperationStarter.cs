@@ -30,7 +30,9 @@ internal static class OperationStarter
             if (plan is OperationPlan.Ready { With: PatchConfig patch }
                 && (await ConfigCheck.RunAsync(api, before, patch, patch.PatchJson, patch.ExpectedVersion, cancellation)).Refusal is { } refusal)
                 return (new OperationPlan.Refused(OutcomeCode.Invalid, refusal), before, 0);
-            if (command is null || isCheck) return (plan, before, 0);
+            if (kind == DemotionParameters.Kind && plan is OperationPlan.Ready { With: PatchConfig demotion } ready)
+                plan = await DemotionCheck.RunAsync(api, before, ready, demotion, cancellation);
+            if (command is null || isCheck || plan is OperationPlan.Refused) return (plan, before, 0);
             (Outcome outcome, ClusterState after) = await api.ProposeAsync(context, command);
             if (outcome.IsAccepted) return (plan, after, outcome.Index);
             if (attempt == Attempts || outcome.Code is not (OutcomeCode.StaleVersion or OutcomeCode.RequestConflict))

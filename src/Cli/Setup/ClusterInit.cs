@@ -23,6 +23,9 @@ internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, strin
     public bool RejectsPlain { get; init; }
 
     public VirtualAddress? Vip { get; init; }
+
+    /// <summary>A token of the cluster that the new one follows, and REST APIs to ask before the one in the token.</summary>
+    public (JoinToken Token, IReadOnlyList<Uri> Members)? StandbyOf { get; init; }
 }
 
 /// <summary><c>init</c>: prepares the first node, starts its agent, and prints the join command.</summary>
@@ -52,6 +55,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (request.IsProduction && (node.Document.Find("bootstrap.dcs.synchronous_cross_site")
             ?? node.Document.Find("bootstrap.dcs.synchronous_fast_failover")) is null)
             throw new CliException($"{file} was made without --production, and is not changed. Run 'patroni-raft tls enable --require', and see docs/synchronous.md.");
+        if (request.StandbyOf is not null && node.Document.Find("bootstrap.dcs.standby_cluster") is null)
+            throw new CliException($"{file} was made without --standby-of, and is not changed. Use 'patroni-raft demote-cluster'.");
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))
             throw new CliException($"{file} exists without the virtual IP {vip}, and is not changed. Add the address as in docs/connecting.md.");
 
@@ -91,13 +96,22 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         int port = machine.Choices.Port ?? NodePlan.DefaultPort, raftPort = machine.Choices.RaftPort ?? NodePlan.DefaultRaftPort;
         Task<IPAddress?> calling = FormerMembership.FindCallerAsync(address, raftPort, cancellation);
         ExistingServer? existing = await machine.FindExistingAsync(port, cancellation);
-        bool adopts = request.Adopts || (recovery is null && existing is { IsUnused: false } && !machine.Choices.StopsExisting && machine.CanAsk
+        bool adopts = request.Adopts || (recovery is null && request.StandbyOf is null
+            && existing is { IsUnused: false } && !machine.Choices.StopsExisting && machine.CanAsk
             && terminal.Confirm($"The {existing} uses port {port}. Adopt it as the primary of the new cluster?"));
         Adoption? adoption = adopts ? await Adoption.ReadAsync(machine, request.Dsn, cancellation) : null;
         ExistingServer? inTheWay = adopts ? null : machine.AllowStop(existing, port, "--adopt to make it the primary, ");
         using RepositorySource? source = recovery is null ? null : new(recovery, request.Scope, machine.User);
         int? major = source is null ? null : await source.ChooseAsync(cancellation);
-        Installation? postgres = adopts ? null : await machine.FindPostgresAsync(major, cancellation);
+        // An interrupted run may have used its secrets already, for the roles of an adopted server.
+        SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
+        SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
+        // The same claim lets a repetition use the token again.
+        using SourceCluster? followed = request.StandbyOf is not var (token, members) ? null
+            : new(token, members, machine, JoinToken.Hash(SettingReader.Text(secrets.Find("raft.password"))!));
+        Installation? postgres = adopts ? null
+            : followed is not null ? await followed.CheckAsync(cancellation)
+            : await machine.FindPostgresAsync(major, cancellation);
         if (major is not null && postgres?.Major != major)
             throw new CliException($"The backup is of PostgreSQL {major}. Name the binaries of that version with --bin-dir.");
         NodePlan plan = await machine.PlanAsync(request.Scope, address, postgres, port, NodePlan.DefaultApiPort, raftPort);
@@ -110,26 +124,32 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
                 + "To leave that cluster, run 'patroni-raft raft remove NAME' there first.");
         }
 
-        // An interrupted run may have used its secrets already, for the roles of an adopted server.
-        SettingMap? saved = ConfigurationFiles.Parse(draft.Text, "", []) is { } earlier && earlier.Find("raft.password") is not null ? earlier : null;
-        SettingMap secrets = saved ?? (adoption is null ? NodeFile.NewSecrets() : await machine.User.RunAsync(() => adoption.NewSecretsAsync(cancellation)));
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
-        // A rebuilt cluster keeps the timings of its backup.
+        // A rebuilt cluster keeps the timings of its backup, and a standby cluster those of its source.
         if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings()).Merge(NodeFile.FastCrashRecovery(postgres?.Major));
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
+        if (followed is not null)
+        {
+            // A saved draft would make an earlier node's Raft log look like the work of this command.
+            if (saved is null && !Machine.IsEmpty(plan.RaftDirectory, except: TlsDirectory.Name)) throw EarlierNode(plan);
+            draft.Save(SettingJson.Write(secrets));
+            (shared, secrets) = (await followed.CopySettingsAsync(plan, cancellation), secrets.Without("postgresql"));
+            if (request.IsProduction && followed.Tls is null)
+                throw new CliException("--production needs managed TLS in the other cluster. Run 'patroni-raft tls enable' there.");
+        }
         if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
         string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
-        if (saved is null && !HostChecks.IsFirstStart(node))
-            throw new CliException($"{plan.RaftDirectory} contains the Raft log of an earlier node. Restore that node's configuration file, move the directory away, or use --raft-dir.");
-
-        TlsState? tls = await NewTlsAsync(node, adopts, cancellation);
+        if (saved is null && !HostChecks.IsFirstStart(node)) throw EarlierNode(plan);
+        TlsState? tls = followed is null ? await NewTlsAsync(node, adopts, cancellation)
+            : request.IsProduction ? followed.Tls! with { Mode = TlsMode.Required }
+            : followed.Tls;
         node = node.With(ManagedTls.Of(new(node.Raft.DataDirectory), tls));
         if (adoption is not null) report = await adoption.ReviewAsync(machine, node, cancellation);
         if (adoption is not null && request.IsProduction) await adoption.RequireTlsConsentAsync(machine, request.RejectsPlain, cancellation);
-        draft.Save(SettingJson.Write(secrets));
+        if (followed is null) draft.Save(SettingJson.Write(secrets));
         await machine.PrepareAsync(node, inTheWay, cancellation);
         await machine.CreateRaftLogAsync(node, formsGroup: true);
         await machine.InstallTlsAsync(node, tls, null);
@@ -145,6 +165,9 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         foreach (string line in Choices(node, adopts)) terminal.Output.WriteLine($"  {line}");
         return adoption is not null && (adoption.NeedsRestart(plan) || (request.Vip is not null && !adoption.ListensEverywhere));
     }
+
+    private static CliException EarlierNode(NodePlan plan) => new($"{plan.RaftDirectory} contains the Raft log of an earlier node. "
+        + "Restore that node's configuration file, move the directory away, or use --raft-dir.");
 
     /// <summary>An adopted server has clients, so its TLS changes only at the operator's request.</summary>
     private async Task<TlsState?> NewTlsAsync(NodeConfiguration node, bool adopts, CancellationToken cancellation)
@@ -172,7 +195,9 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
     private IEnumerable<string> Choices(NodeConfiguration node, bool adopts)
     {
         yield return node.Tls is null ? "TLS: unchanged. 'patroni-raft tls enable' turns on managed certificates."
-            : $"TLS: {(request.IsProduction ? "required" : "on, and optional for clients")}. 'patroni-raft tls show' prints the CA.";
+            : $"TLS: {(node.Tls.Mode == TlsMode.Required ? "required" : "on, and optional for clients")}. 'patroni-raft tls show' prints the CA.";
+        if (request.StandbyOf is var (token, _))
+            yield return $"Standby cluster: follows {token.Scope}, and has its PostgreSQL logins, dynamic configuration and CA.";
         if (request.IsProduction) yield return "Replication: quorum commit, preferring standbys in other sites.";
         if (request.IsProduction && !adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
         if (request.Vip is { } vip) yield return $"Virtual IP: {vip} on {node.Vip.Interface}. PostgreSQL listens on all addresses.";

@@ -77,9 +77,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
         using var draft = new Draft(file, machine.User);
         // The draft of an interrupted init holds secrets in JSON, and is no claim.
         string claim = draft.Text.Length > 0 && draft.Text.All(char.IsAsciiHexDigit) ? draft.Text : JoinToken.NewSecret();
-        // The token authenticates the cluster, so a new machine needs no CA for a REST API with TLS.
-        var anonymous = new CtlSettings { Authentication = null, Insecure = true, CaCert = null, CertFile = null, KeyFile = null, KeyFilePassword = null };
-        using var api = new ApiClient([], anonymous, insecure: true, "");
+        using var api = new ApiClient([], Inspector.Anonymous, insecure: true, "");
         var inspector = new Inspector(api, token, claim);
         JoinTarget cluster = await JoinTarget.ReadAsync(inspector, [.. request.Members, token.Api], terminal, cancellation);
 
@@ -148,9 +146,7 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
 
     private async Task<JoinToken?> ReadTokenAsync(CancellationToken cancellation)
     {
-        string? text = request.Token != "-" ? request.Token
-            : Console.IsInputRedirected ? InputLimits.ReadToken(terminal.Input, "Standard input")
-            : terminal.PromptHidden("Token");
+        string? text = request.Token;
         if (machine.Choices.TokenFile is { } path && !Path.Exists(machine.Choices.File))
         {
             if (Path.Exists(path) && DurableFile.LengthOf(path) == 0 && RegularFile.SizeOf(path) is null)
@@ -160,7 +156,15 @@ internal sealed class ClusterJoin(Machine machine, JoinArguments request)
             using StreamReader reader = File.OpenText(path);
             text = InputLimits.ReadToken(reader, path);
         }
-        return text is null ? null : JoinToken.Parse(text)
+        return text is null ? null : ParseToken(text, terminal);
+    }
+
+    /// <summary>Reads a token from an argument, in which "-" stands for the standard input.</summary>
+    public static JoinToken ParseToken(string text, Terminal terminal)
+    {
+        if (text == "-")
+            text = Console.IsInputRedirected ? InputLimits.ReadToken(terminal.Input, "Standard input") : terminal.PromptHidden("Token");
+        return JoinToken.Parse(text)
             ?? throw new CliException("The token is incomplete or mistyped. Copy it again, or run 'patroni-raft token' on a member.", 2);
     }
 

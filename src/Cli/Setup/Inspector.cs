@@ -25,6 +25,10 @@ internal sealed class Inspector(ApiClient api, JoinToken? token = null, string c
     private static readonly TimeSpan ShortLimit = TimeSpan.FromSeconds(15), FullLimit = TimeSpan.FromSeconds(60);
     private JoinChannel? channel;
 
+    /// <summary>The token authenticates the cluster, so a new machine needs no CA for a REST API with TLS.</summary>
+    public static CtlSettings Anonymous { get; } =
+        new() { Authentication = null, Insecure = true, CaCert = null, CertFile = null, KeyFile = null, KeyFilePassword = null };
+
     public async Task<Inspected> InspectAsync(Uri node, InspectionRequest request, CancellationToken cancellation)
     {
         TimeSpan limit = request.Full ? FullLimit : ShortLimit;

@@ -30,8 +30,10 @@ internal static class SetupVerbs
         Option<string?> vip = SetupOptions.Text("--vip", "CIDR", "Virtual IP address that follows the primary, such as 10.0.0.10/24");
         Option<bool> rejectPlain = new("--reject-plain")
         { Description = "With --adopt --production: continue although clients are connected without TLS" };
+        Option<string?> standbyOf = SetupOptions.Text("--standby-of", "TOKEN",
+            "Create a standby cluster of the cluster that has issued this token. With -, read the token from standard input");
         var command = new Command("init", "Create a cluster with this machine as its first node")
-            { scope, production, vip, adopt, dsn, rejectPlain, locale };
+            { scope, production, vip, adopt, dsn, rejectPlain, standbyOf, locale };
         options.AddTo(command);
         var source = new RebuildOptions();
         source.AddTo(command);
@@ -40,7 +42,8 @@ internal static class SetupVerbs
             SetupChoices choices = options.Read(parsed, client);
             RecoveryChoice? recovery = source.Read(parsed, terminal);
             if (recovery is null) SetupOptions.Refuse(parsed, "without --from-repo", source.Related);
-            else SetupOptions.Refuse(parsed, "with --from-repo", adopt, locale);
+            else SetupOptions.Refuse(parsed, "with --from-repo", adopt, locale, standbyOf);
+            if (parsed.GetValue(standbyOf) is not null) SetupOptions.Refuse(parsed, "with --standby-of", adopt, locale);
             if (!parsed.GetValue(production)) SetupOptions.Refuse(parsed, "without --production", rejectPlain);
             if (!parsed.GetValue(adopt)) SetupOptions.Refuse(parsed, "without --adopt", dsn, rejectPlain);
             else SetupOptions.Refuse(parsed, "with --adopt", [locale, .. options.OfPostgres.Where(static option => option.Name != "--port")]);
@@ -51,6 +54,7 @@ internal static class SetupVerbs
             {
                 IsProduction = parsed.GetValue(production),
                 RejectsPlain = parsed.GetValue(rejectPlain),
+                StandbyOf = parsed.GetValue(standbyOf) is { } token ? (ClusterJoin.ParseToken(token, terminal), client.Addresses(parsed)) : null,
                 Vip = parsed.GetValue(vip) is not { } text ? null : VirtualAddress.Parse(text)
                     ?? throw new CliException("--vip needs an unused address with a prefix length, such as 10.0.0.10/24.", 2),
             };

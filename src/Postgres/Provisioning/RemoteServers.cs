@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using Npgsql;
 using Npgsql.Replication;
 using Patroni.Raft.Postgres.Configuration;
@@ -29,6 +30,9 @@ public sealed record RemoteAnswer(RemoteStatus? Status, string? Problem)
     /// What one of them answered that lives and lets nobody ask, such as a primary without a connection left; null when one is writable, or all that live told.
     /// </summary>
     public string? Refusal { get; init; }
+
+    /// <summary>Why a server refuses the login for good, because of its password, its rules or TLS; null when none does.</summary>
+    public string? Rejection { get; init; }
 
     /// <summary>The failure of a server that may still run, such as a timeout; null when one is writable, or no failure leaves a doubt.</summary>
     public string? Silence { get; init; }
@@ -84,6 +88,7 @@ public static class RemoteServers
                 ? null
                 : answers.Select(static answer => answer.Refusal).FirstOrDefault(static refusal => refusal is not null),
             Silence = found is { IsWritable: true } ? null : answers.Select(static answer => answer.Silence).OfType<string>().FirstOrDefault(),
+            Rejection = answers.Select(static answer => answer.Rejection).OfType<string>().FirstOrDefault(),
             Closed = [.. answers.SelectMany(static answer => answer.Closed)],
         };
     }
@@ -103,7 +108,12 @@ public static class RemoteServers
         return failure?.GetBaseException() switch
         {
             null => new(status, problem),
-            PostgresException refused => new(null, problem) { Refusal = $"{address}: {refused.MessageText}" },
+            PostgresException refused => new(null, problem)
+            {
+                Refusal = $"{address}: {refused.MessageText}",
+                Rejection = refused.SqlState is ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege ? problem : null,
+            },
+            AuthenticationException or NpgsqlException { IsTransient: false } => new(null, problem) { Silence = problem, Rejection = problem },
             EndOfStreamException or SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.ConnectionReset or SocketError.Shutdown } =>
                 new(null, problem) { Closed = [address] },
             _ => new(null, problem) { Silence = problem },

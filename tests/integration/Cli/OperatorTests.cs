@@ -214,7 +214,10 @@ public sealed class OperatorTests(SharedCluster shared)
         string before = await RunAsync(cluster, "show-config");
         await RefusedAsync(cluster, "Error: At least --host, --port or --restore-command should be specified", "demote-cluster", Scope);
         await RefusedAsync(cluster, "Error: Cluster is already in the required state", "promote-cluster", Scope, "--force");
-        string demoted = await RunAsync(cluster, "demote-cluster", Scope, "--host", "127.0.0.1", "--port", "1", "--force");
+        Printed demotion = await cluster.CommandAsync("demote-cluster", Scope, "--host", "127.0.0.1", "--port", "1", "--force");
+        Assert.True(demotion.ExitCode == 0, demotion.Error);
+        Assert.Matches("^Warning: .* was not checked: .*\n$", demotion.Error);
+        string demoted = demotion.Output;
         Assert.Matches(@"run there: promote-cluster --token \d+:\d+:[0-9A-F]+/[0-9A-F]+\n$", demoted);
         Assert.Equal((200, 503), ((await primary.GetAsync("/standby-leader")).Status, (await primary.GetAsync("/primary")).Status));
         Assert.Contains("Remote cluster: unreachable", await RunAsync(cluster, "dr", "status"));
