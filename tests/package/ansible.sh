@@ -21,6 +21,11 @@ has_primary_standby_and_witness() {
     grep -qE 'node2.*streaming' <<<"$list" && on node3 'sudo grep "witness: true" /etc/patroni-raft/main.yml && systemctl is-active patroni-raft@main'
 }
 
+is_production_cluster() {
+  as_client psql -Xw 'host=10.34.0.10 user=postgres sslmode=disable connect_timeout=30' </dev/null 2>"$dir/refusal"
+  grep 'pg_hba.conf rejects' "$dir/refusal" && on node1 'sudo patroni-raft backup list' | grep -iE 'last backup: [0-9]'
+}
+
 logs_no_token() {
   local prefix
   # All tokens of a cluster begin alike.
@@ -49,15 +54,18 @@ replace_first_host() {
 }
 
 test_ansible() {
-  echo 'patroni_raft: {hosts: {node3: {patroni_raft_witness: true}}}' >"$dir/witness.yml"
+  printf '%s\n' 'patroni_raft:' '  hosts: {node3: {patroni_raft_witness: true}}' \
+    '  vars: {patroni_raft_production: true, patroni_raft_vip: 10.34.0.10/24, patroni_raft_backup_repo: /mnt/backups}' >"$dir/witness.yml"
+  mkdir "$dir/ansible-backups"
   held 'ansible-lint finds nothing' lint_role
-  held 'three more fresh hosts boot' boot_hosts
+  held 'three more fresh hosts boot' boot_hosts --capability=CAP_NET_ADMIN --bind="$dir/ansible-backups:/mnt/backups"
   held 'the Ansible role sets them up' play
   held 'the cluster has a primary, a standby and a witness' has_primary_standby_and_witness
+  held 'the cluster has a backup, and requires TLS at its virtual IP' is_production_cluster
   held 'each token is made after the previous host has joined' tokens_are_made_in_turn
   held 'neither Ansible nor the journal shows a token' logs_no_token
   held 'a second run of the role changes nothing' changes_nothing
   held 'the role creates no second cluster on a first host that has lost its files' lose_first_host
   held 'with --replace, the role brings that host back as a standby' replace_first_host
-  stop_hosts
+  stop_production_hosts
 }

@@ -96,6 +96,15 @@ rebuilds_from_the_repository() {
   follow backup.md 'A new cluster from a backup' && on node1 'cat ca.crt' >"$dir/ca.crt" && until_holds hosts_are_healthy && has_orders 2
 }
 
+# With TEST_SAMPLE, the walk takes every fourth page. PACKAGE_PAGES names the pages to take.
+walk_the_manual() {
+  local page index=${TEST_SAMPLE:-0} walk=(python3 -B "$root/tests/package/manual/walk.py")
+  for page in ${PACKAGE_PAGES:-$("${walk[@]}" --list)}; do
+    [ -z "${TEST_SAMPLE:-}" ] || [ $((index++ % 4)) = 2 ] || continue
+    held "$page works on the production cluster" as_client "${walk[@]}" "$dir" "$page"
+  done
+}
+
 test_production() {
   local before=$failed
   # stop_hosts ends every process of the client.
@@ -105,8 +114,9 @@ test_production() {
   held 'the production setup runs as printed' follow production.md 'Create the cluster'
   if [ "$failed" = "$before" ]; then
     held 'doctor has no warning' doctor_has_no_warning
-    held 'doctor warns about a disabled unit' doctor_sees_a_disabled_unit
     held 'a client connects to the virtual IP with verify-full' connects
+    walk_the_manual
+    held 'doctor warns about a disabled unit' doctor_sees_a_disabled_unit
     held 'the client finds its rows after the loss of the primary' survives_the_primary
     held 'a dropped table is restored' restores_a_table
     held 'the first backup restores across the failover' on node2 'sudo patroni-raft backup verify'

@@ -185,8 +185,8 @@ public sealed class BackupTests(BackupTests.Machines machines) : IClassFixture<B
     {
         private readonly ProductOnPath product = new("patroni-raft");
         private readonly string[] page =
-            [.. File.ReadAllLines(RunbookTests.PathOf("../tests/integration/CommandLine/own-pgbackrest.md")), "## End",
-                .. File.ReadAllLines(RunbookTests.PathOf("barman.md")), "## End"];
+            [.. File.ReadAllLines(RunbookRunner.PathOf("../tests/integration/CommandLine/own-pgbackrest.md")), "## End",
+                .. File.ReadAllLines(RunbookRunner.PathOf("barman.md")), "## End"];
 
         public Site()
         {

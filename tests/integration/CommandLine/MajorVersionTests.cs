@@ -16,7 +16,7 @@ public sealed class MajorVersionTests
     {
         await using TestCluster cluster = await UpgradedCluster.CreateAsync(ClusterOptions.Calm with { Scope = "main" }, 13, 15, "postgresql/13/main-ha");
         using var product = new ProductOnPath("patroni-raft");
-        string page = (await File.ReadAllTextAsync(RunbookTests.PathOf("upgrades.md"))).Replace("15", "13").Replace("17", "15")
+        string page = (await File.ReadAllTextAsync(RunbookRunner.PathOf("upgrades.md"))).Replace("15", "13").Replace("17", "15")
             .Replace("/etc/patroni-raft", product.Directory).Replace("/var/lib/", cluster.Nodes[0].Directory + "/").Replace("/usr/lib/", cluster.Root + "/");
         Prepare(cluster, product, page);
         IReadOnlyList<RunbookStep> steps = Runbook.Read(page);

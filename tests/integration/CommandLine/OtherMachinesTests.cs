@@ -14,7 +14,7 @@ public sealed class OtherMachinesTests
     [Fact]
     public async Task A_new_cluster_follows_one_of_Patroni_takes_over_and_gives_back()
     {
-        string page = await File.ReadAllTextAsync(RunbookTests.PathOf("migration.md"));
+        string page = await File.ReadAllTextAsync(RunbookRunner.PathOf("migration.md"));
         int over = page.IndexOf(Over, StringComparison.Ordinal), following = page.IndexOf(Following, StringComparison.Ordinal);
         int back = page.IndexOf(Back, StringComparison.Ordinal);
         Assert.True(over > 0 && following > over && back > following, "the page has lost its parts");
@@ -66,7 +66,7 @@ public sealed class OtherMachinesTests
             foreach (RunbookStep step in steps)
             {
                 string command = places.Aggregate(step.Command, static (text, place) => text.Replace(place.OfPage, place.Here, StringComparison.Ordinal));
-                (int code, string shown) = await RunbookTests.BashAsync(command, product, variables);
+                (int code, string shown) = await RunbookRunner.BashAsync(command, product, variables);
                 string place = $"migration.md:{linesBefore + step.Line}: '{step.Command}'";
                 Assert.True(code == 0, $"{place} ended with {code}: {shown}");
                 if (step.Output.Count > 0 && Runbook.Difference(step.Output, shown) is { } difference) Assert.Fail($"{place} shows something else.\n{difference}\nall of it:\n{shown}");

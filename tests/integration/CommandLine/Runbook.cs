@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.RegularExpressions;
 
 namespace Patroni.Raft.IntegrationTests.CommandLine;
@@ -105,25 +104,6 @@ internal static partial class Runbook
         text = Blanks().Replace(text, " ").TrimEnd();
         // A replica connects anew for seconds after its primary was restarted, and reports it a moment later: both are what the page shows.
         return text.Replace("| Replica | running |", "| Replica | streaming |", StringComparison.Ordinal);
-    }
-
-    /// <summary>The document with real outputs in place of those it shows; outputs with dots, and commands without output, stay as they are.</summary>
-    public static string Rewrite(string document, IReadOnlyDictionary<int, string> outputs)
-    {
-        var text = new StringBuilder();
-        string[] lines = document.ReplaceLineEndings("\n").TrimEnd('\n').Split('\n');
-        var steps = Read(document).ToDictionary(static step => step.Line);
-        for (int i = 0; i < lines.Length; i++)
-        {
-            text.Append(lines[i]).Append('\n');
-            if (!steps.TryGetValue(i + 1, out RunbookStep? step)) continue;
-            for (int more = step.Command.Count(static c => c == '\n'); more > 0; more--) text.Append(lines[++i]).Append('\n');
-            if (step.Output.Count == 0 || step.Output.Any(static line => line.Trim() == "...") || !outputs.TryGetValue(step.Line, out string? real)) continue;
-            foreach (string line in real.TrimEnd('\n').Split('\n'))
-                text.Append(' ', Indent(lines[step.Line - 1])).Append(line).Append('\n');
-            i += step.Output.Count;
-        }
-        return text.ToString();
     }
 
     [GeneratedRegex("^ *<!-- test: (.+) -->$")]

@@ -20,11 +20,11 @@ public sealed partial class SiteDocumentTests
             await second.FollowsAsync();
             TestNode leader = await second.StandbyLeaderAsync();
             var variables = new Dictionary<string, string> { ["HOSTS"] = "127.0.0.1", ["PORT"] = $"{leader.PostgresPort}" };
-            IReadOnlyList<RunbookStep> steps = Runbook.Read(await File.ReadAllTextAsync(RunbookTests.PathOf("standby-cluster.md")));
+            IReadOnlyList<RunbookStep> steps = Runbook.Read(await File.ReadAllTextAsync(RunbookRunner.PathOf("standby-cluster.md")));
             Assert.True(steps.Count > 4);
             foreach (RunbookStep step in steps)
             {
-                (int code, string output, string? difference) = await RunbookTests.StepAsync(step, product, variables);
+                (int code, string output, string? difference) = await RunbookRunner.StepAsync(step, product, variables);
                 Assert.True(code == 0, $"standby-cluster.md:{step.Line}: '{step.Command}' ended with {code}: {output}");
                 if (difference is not null) Assert.Fail($"standby-cluster.md:{step.Line}: {difference}\nall of it:\n{output}");
                 // The operator copies the token from the output of demote-cluster.

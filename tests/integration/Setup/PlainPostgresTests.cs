@@ -20,7 +20,7 @@ public sealed class PlainPostgresTests
         await TlsClients.SaveRootsAsync(cluster, primary);
         await cluster.MustAsync("stop-cluster", "main", "-c", primary.File, "--force");
         await Task.WhenAll(primary.StopAsync(), replica.StopAsync());
-        string page = (await File.ReadAllTextAsync(RunbookTests.PathOf("plain-postgresql.md"))).Replace("\n    ", "\n", StringComparison.Ordinal);
+        string page = (await File.ReadAllTextAsync(RunbookRunner.PathOf("plain-postgresql.md"))).Replace("\n    ", "\n", StringComparison.Ordinal);
         string[] Blocks(string language) => [.. Regex.Matches(page, $"```{language}\n(.*?)```", RegexOptions.Singleline)
             .Select(static block => block.Groups[1].Value).Where(static block => !block.StartsWith("sudo", StringComparison.Ordinal))];
         string variables = $"DATA={primary.Data} CONF={primary.Data} BIN={Product.PostgresBinaries} RAFT={primary.RaftDirectory}\n";

@@ -11,6 +11,14 @@ patroni_raft_package: ""
 # Whether this host is a witness, which votes and runs no PostgreSQL.
 patroni_raft_witness: false
 
+# Whether a new cluster is made with init --production, and its virtual IP, such as 10.0.0.10/24.
+patroni_raft_production: false
+patroni_raft_vip: ""
+
+# The backup repository, and further options for backup setup. They apply only to a cluster without backup settings.
+patroni_raft_backup_repo: ""
+patroni_raft_backup_options: []
+
 # Further options, such as ["--address", "10.0.0.1"]. They apply only when the node is set up.
 patroni_raft_options: []
 patroni_raft_init_options: []

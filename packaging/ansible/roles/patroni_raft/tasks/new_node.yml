@@ -5,7 +5,10 @@
   block:
     - name: Create the cluster
       ansible.builtin.command:
-        argv: "{{ ['patroni-raft', 'init', patroni_raft_scope] + patroni_raft_options + patroni_raft_init_options }}"
+        argv: >-
+          {{ ['patroni-raft', 'init', patroni_raft_scope] + (['--production'] if patroni_raft_production | bool else [])
+             + (['--vip', patroni_raft_vip] if patroni_raft_vip else [])
+             + patroni_raft_options + patroni_raft_init_options }}
       when: inventory_hostname == patroni_raft_first
       changed_when: true
       no_log: true

@@ -1,0 +1,199 @@
+"""The way through each page. A page begins with node1 as the primary, and undoes the settings that others depend on."""
+from cluster import HOSTS
+
+FILE = '/etc/patroni-raft/main.yml'
+UNIT = 'patroni-raft@main'
+
+
+def edit(walk, options):
+    walk.do(f'patroni-raft edit-config --force {options}')
+
+
+def edit_files(walk, script):
+    for host in HOSTS:
+        walk.do(f"sed -i '{script}' {FILE} && patroni-raft reload main {host} --force", host=host)
+
+
+def await_setting(walk, name, value):
+    for host in HOSTS:
+        walk.until(f"psql -XAtc 'SHOW {name}' | grep -x {value}", host=host, user='postgres')
+
+
+def maintenance(walk):
+    for heading in ('Switchover', 'Rolling restart', 'Restart single members', 'Change settings', 'Pause the cluster'):
+        walk.section(heading, user='postgres')
+        walk.settle()
+    await_setting(walk, 'max_connections', 150)
+    walk.lead_on('node2')
+    walk.section('Schedule a switchover', host='node2', user='postgres')
+    walk.do('patroni-raft switchover --candidate node1 --scheduled "$(date -Iseconds -d +15seconds)" --force')
+    walk.until('curl -sf http://10.34.0.1:8008/primary')
+    walk.settle()
+    walk.section('Node maintenance and manual fence')
+    for command in ('maintenance off node3', 'fence node3', 'unfence node3'):
+        walk.text(f'patroni-raft {command}')
+    walk.lead_on('node2')
+    walk.text(f'systemctl stop {UNIT}', host='node2')
+    walk.do(f'systemctl start {UNIT}', host='node2')
+    walk.settle()
+    walk.text('patroni-raft stop-cluster')
+    for verb in ('stop', 'start --no-block'):
+        for host in HOSTS:
+            walk.do(f'systemctl {verb} {UNIT}', host=host)
+    walk.until("patroni-raft raft status | grep '^Quorum: 3 of 3'")
+    walk.text('patroni-raft start-cluster')
+
+
+def troubleshooting(walk):
+    walk.section('Troubleshooting')
+    walk.section('Re-clone a replica')
+    walk.lead_on('node1')
+    walk.do(f'systemctl kill -s KILL {UNIT}; systemctl stop {UNIT}; ip address flush dev eth0 to 10.34.0.10/32')
+    walk.until("patroni-raft list -f tsv | grep 'node[23].*Leader.*running'", host='node2')
+    walk.section('After a failover', host='node2')
+    walk.do(f'systemctl start {UNIT}')
+
+
+def everyday_changes(walk):
+    walk.section('Change a PostgreSQL parameter')
+    await_setting(walk, 'work_mem', '16MB')
+    walk.section('Add an extension')
+    await_setting(walk, 'shared_preload_libraries', 'pg_stat_statements')
+    walk.settle()
+    for command in ('patroni-raft doctor', 'patroni-raft events', f'journalctl -u {UNIT}', 'patroni-raft backup list'):
+        walk.text(command)
+
+
+def tls(walk):
+    walk.section('Connect a client')
+    walk.text('patroni-raft tls enable --allow-plain')
+    walk.section('Turn on TLS in an existing cluster')
+    for block in (0, 1):
+        walk.section('Replace the CA', block)
+        walk.call(lambda running: running.cluster.give_ca_to_client())
+
+
+def secrets(walk):
+    walk.section('Check what the nodes have loaded', user='postgres')
+    password = walk.text('patroni-raft raft password')
+    for section, indent in (('^raft:', ' ' * 2), ('^    replication:', ' ' * 6)):
+        edit_files(walk, f'/{section}/a\\{indent}second_password: "{password}"')
+    walk.section('Change the superuser, replication or rewind password', user='postgres',
+                 replace={'psql': f"printf '%s\\n' '{password}' '{password}' | psql"})
+    walk.until("patroni-raft secrets | grep -E 'replication +[|] node1, node2, node3 +[|] A +[|] B +[|] B'")
+    edit_files(walk, '/second_password:/,/ password:/{/ password:/d; s/second_password/password/}')
+    walk.do('patroni-raft restart main node2 --force')
+
+
+def membership(walk):
+    walk.text(f'systemctl disable --now {UNIT}', host='node3')
+    walk.text('patroni-raft raft remove node3')
+    walk.do(f'rm -r {FILE} /var/lib/patroni-raft/main /var/lib/postgresql/*/main-ha*', host='node3')
+    token = walk.text('sudo patroni-raft token --uses 1')
+    walk.text('sudo patroni-raft join TOKEN', host='node3', replace={'TOKEN': token})
+    walk.settle()
+
+    walk.do(f'systemctl stop {UNIT} && rm -r /var/lib/patroni-raft/main', host='node2')
+    walk.until("patroni-raft list -f tsv | grep 'node2.*absent'")
+    walk.section('Replace a node', host='node2', replace={'TOKEN': walk.do('patroni-raft token')})
+    walk.lead_on('node1')
+
+    for host in ('node3', 'node2'):
+        walk.do(f'systemctl stop {UNIT} && rm -r /var/lib/patroni-raft/main /var/lib/postgresql/*/main-ha*', host=host)
+    walk.do(f'systemctl stop {UNIT}')
+    walk.section('Recover from a lost quorum')
+    walk.until('curl -sf http://10.34.0.1:8008/primary')
+    token = walk.text('sudo patroni-raft token')
+    for host in ('node2', 'node3'):
+        walk.text('sudo patroni-raft join TOKEN', host=host, replace={'TOKEN': token})
+    walk.settle()
+    walk.text('patroni-raft doctor')
+
+
+def sites(walk):
+    for host, site in zip(HOSTS, ('east', 'west', 'north'), strict=True):
+        walk.do(f"echo 'site: {site}' >>{FILE} && systemctl reload {UNIT}", host=host)
+        walk.until(f'patroni-raft list | grep {site}')
+    walk.section('Set up the sites')
+    walk.lead_on('node1')
+    walk.section('Switch over to any replica')
+    edit(walk, '-s preferred_site_delay=1')
+    walk.section('Return to a preferred site')
+    walk.until('curl -sf http://10.34.0.1:8008/primary')
+    edit(walk, '-s preferred_site=null -s preferred_site_delay=null')
+    edit_files(walk, '/^site:/d')
+
+
+def slots(walk):
+    walk.section('Permanent physical slots')
+    walk.do('createdb shop', user='postgres')
+    edit(walk, '-p wal_level=logical')
+    walk.do('patroni-raft restart --rolling --pending --drain 1 --force')
+    walk.section('Logical slots', 1)
+    for host in HOSTS:
+        walk.until("psql -XAtc 'TABLE pg_replication_slots' | grep -cE '^(barman|feed)' | grep -x 2",
+                   host=host, user='postgres')
+    walk.settle()
+    edit(walk, '-s slots=null')
+
+
+def synchronous(walk):
+    for heading in ('Synchronous replication', 'Fast failover', 'Slow crash recovery'):
+        walk.section(heading)
+    walk.until("patroni-raft list | grep 'Sync Standby'")
+    edit(walk, '-s synchronous_mode=quorum -s synchronous_fast_failover=null')
+
+
+def failover(walk):
+    walk.section('Timings')
+    walk.until('patroni-raft edit-config --force -s ttl=9 -s loop_wait=1 -s retry_timeout=3')
+
+
+def topologies(walk):
+    walk.section('Failsafe mode')
+    walk.until('curl -sf http://10.34.0.1:8008/failsafe | grep node3')
+    edit(walk, '-s failsafe_mode=null')
+
+
+def configuration(walk):
+    walk.section('Configuration', replace={'--validate-config FILE': f'--validate-config {FILE} -i', 'FILE': FILE})
+
+
+def connecting(walk):
+    walk.section('Multi-host URI')
+    walk.section('Virtual IP')
+
+
+def upgrades(walk):
+    walk.section('Upgrade the agent', replace={'./patroni-raft_VERSION': '--reinstall -y ~admin/patroni-raft_new'})
+    walk.lead_on('node1')
+    version = walk.do("psql -XAtc 'SHOW server_version' | cut -d' ' -f1", user='postgres')
+    walk.section('PostgreSQL minor upgrade', replace={'15.19': version})
+
+
+def backup(walk):
+    for heading in ('Take and verify backups', 'See to which times you can recover', 'Set the retention',
+                    'The repository is full', 'Turn backups off', 'Set up backups'):
+        walk.section(heading)
+
+
+def point_in_time_recovery(walk):
+    # The restore discards the commits after its target, so the client pauses.
+    walk.call(lambda running: running.writer.finish())
+    target = walk.do("psql -XAtc 'SELECT now()'", user='postgres')
+    walk.do("psql app -c 'DROP TABLE visits'", user='postgres')
+    walk.section('Restore to a point in time', 0, user='postgres', replace={'2026-12-23 21:10:00+00': target})
+    walk.section('Restore to a point in time', 1, user='postgres')
+    previous = walk.do('echo /var/lib/postgresql/*/main-ha.before-restore-*')
+    programs = walk.do('echo /usr/lib/postgresql/*/bin')
+    walk.section('Restore to a point in time', 2, user='postgres', replace={
+        '/usr/lib/postgresql/15/bin': programs,
+        '/var/lib/postgresql/15/main-ha.before-restore-20261223213412': previous})
+    walk.do(f"psql -p 5499 app -c 'TABLE orders' && {programs}/pg_ctl stop -D {previous}", user='postgres')
+
+
+PAGES = {
+    page.__name__.replace('_', '-') + '.md': page
+    for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
+                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup)
+}
