@@ -9,6 +9,7 @@ using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
+using Patroni.Raft.Raft.Security;
 using Patroni.Raft.StateMachine.Configuration;
 using Patroni.Raft.StateMachine.Tls;
 

@@ -1,3 +1,4 @@
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Raft.Security;

@@ -26,7 +26,8 @@ public sealed class EffectiveSettingsTests
         await AgreeAsync(nodes, ("archive_command", "dynamic"), ("restore_command", "dynamic"));
 
         string custom = Path.Combine(cluster.Root, "custom.conf");
-        await File.WriteAllTextAsync(custom, "archive_cleanup_command = 'true custom'\nrestore_command = 'false custom'\n");
+        await File.WriteAllTextAsync(custom, $"include '{standby.Data}/postgresql.base.conf'\n"
+            + "archive_cleanup_command = 'true custom'\nrestore_command = 'false custom'\n");
         standby.Edit($$"""{"postgresql": {"custom_conf": "{{custom}}", "parameters": {"restore_command": "false local"} } }""");
         await cluster.MustAsync("reload", "main", standby.Name, "--force", "-c", primary.File);
         await AgreeAsync([standby], ("restore_command", "local"), ("archive_cleanup_command", "file (custom.conf)"));
