@@ -52,6 +52,7 @@ internal static class ShutdownDecisions
         if (view.State.Settings.Pause) return LeaveAlone(view);
         if (view.Server is not ServerStopped && StallRules.Hangs(view))
             return Decision.Do(NodeRule.StallFence, $"the agent is shutting down, and {StallRules.Describe(view)}; killing PostgreSQL, because a clean shutdown would hang", new Fence());
+        if (ShutdownSwitchover.Decide(view) is { } switchover) return switchover;
         if (view.Server is not ServerStopped)
             return Decision.Do(NodeRule.ShutdownStopLeader, "the agent is shutting down; stopping PostgreSQL cleanly before releasing the lease",
                 new RunAction(new StopAction(true)));

@@ -45,6 +45,8 @@ public sealed record NodeMemory
     public (long RequestIndex, long SinceMs)? ArchiveFailover { get; init; }
     /// <summary>The last cancellation of a switchover or failover that this node proposed. It may not be in the Raft log yet.</summary>
     public ClearHandover? Cancellation { get; init; }
+    /// <summary>Whether a switchover has been pending since the agent was told to shut down.</summary>
+    public bool HasSwitchedForShutdown { get; init; }
     /// <summary>Whether the primary on this node serves its clients.</summary>
     public StallTracker Stall { get; init; } = StallTracker.None;
     /// <summary>The disks.</summary>

@@ -42,8 +42,17 @@ public sealed class PoolerTests(ITestOutputHelper output)
             await GivenUpAsync(cluster, pooler);
             await ContinuedAsync(cluster, pooler);
             await RolledAsync(cluster);
+            await StopPrimaryAsync(cluster);
             PgbenchResult result = await clients.EndAsync();
             Assert.True(result.ExitCode == 0, result.Said);
+
+            // An open transaction prevents the pause, but not the stop.
+            await using var connection = new NpgsqlConnection(pooler.ConnectionString);
+            await connection.OpenAsync();
+            await using var begin = new NpgsqlCommand("BEGIN; INSERT INTO paid VALUES (-3, now())", connection);
+            await begin.ExecuteNonQueryAsync();
+            await StopPrimaryAsync(cluster);
+            await pooler.ServesAsync();
         });
     }
 
@@ -69,6 +78,18 @@ public sealed class PoolerTests(ITestOutputHelper output)
             + $"one writer through HAProxy alone was interrupted for up to {alone.LongestGap.TotalSeconds:0.000} s:\n{alone.Describe()}\n";
         output.WriteLine(figures);
         if (Environment.GetEnvironmentVariable("POOLER_REPORT") is { Length: > 0 } report) await File.AppendAllTextAsync(report, figures);
+    }
+
+    /// <summary>Stops the primary's agent as its service would, and starts it again when another member leads.</summary>
+    private static async Task StopPrimaryAsync(TestCluster cluster)
+    {
+        await cluster.WholeAsync();
+        TestNode old = await cluster.PrimaryAsync();
+        old.SignalAgent(ProcessControl.SigTerm);
+        await old.AgentExitAsync();
+        Assert.NotSame(old, await cluster.PrimaryAsync());
+        old.Start();
+        await cluster.WholeAsync();
     }
 
     /// <summary>A raised limit needs a switchover, and a lowered limit a restart of the primary in place.</summary>
