@@ -55,6 +55,7 @@ nav:
       - sandbox.md
       - pooler.md
       - everyday-changes.md
+      - tuning.md
       - maintenance.md
       - cluster-operations.md
       - membership.md

@@ -70,6 +70,8 @@ public sealed record PostgresSettings
     public string? ConfigDir { get; init; }
     /// <summary><c>postgresql.config_base_name</c>: the name of postgresql.conf without its end.</summary>
     public string ConfigBaseName { get; init; } = "postgresql";
+    /// <summary><c>auto_tune</c>.</summary>
+    public bool IsTuned { get; init; }
     /// <summary><c>postgresql.use_slots</c>.</summary>
     public bool UseSlots { get; init; } = true;
     /// <summary>Whether change feeds wait for the standbys that may lead (<c>AwaitedStandbys</c>); version 17 and newer.</summary>

@@ -56,6 +56,7 @@ public static class AgentSettings
             AsReplica = effective.AsReplica,
             AsStandbyLeader = EffectivePostgres.OfStandbyLeader(effective.Document),
             CustomConf = local.CustomConf,
+            IsTuned = dynamic.AutoTune,
             UseSlots = effective.UseSlots,
             GuardsFeeds = dynamic.ManagesStandbySlots,
             // Only a primary gives copies, and only who may lead needs them.

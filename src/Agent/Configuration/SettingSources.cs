@@ -29,6 +29,7 @@ internal sealed class SettingSources(SettingInputs inputs, ServerFiles files)
         {
             (SettingOrigin origin, string note) = place switch
             {
+                ServerLayer.Tuning => (SettingOrigin.Agent, "auto_tune"),
                 ServerLayer.OwnFile => (SettingOrigin.File, files.User.OwnFile),
                 ServerLayer.AlterSystem => (SettingOrigin.File, "ALTER SYSTEM"),
                 ServerLayer.Runtime => (SettingOrigin.Agent, ""),

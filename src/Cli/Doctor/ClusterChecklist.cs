@@ -62,6 +62,10 @@ internal static class ClusterChecklist
         yield return Of("failover", $"automatic failover is on, with a ttl of {settings.TtlMs / 1000.0} s",
             turnedOff is null && noCandidate?.Code == Takeover.NoEligibleMemberCode ? Failed : Warning,
             noCandidate is null ? turnedOff : $"{turnedOff ?? noCandidate.Message} [{noCandidate.Code}]");
+        // Not a warning, because the node's own files may have the settings, and scripts for 0.4.0 expect none.
+        yield return new("tuning", Ok, settings.AutoTune ? "the memory, WAL and worker settings follow each machine"
+            : "auto_tune is off, so only your own settings tune PostgreSQL; to derive the rest from each machine, run "
+                + "'patroni-raft edit-config -s auto_tune=true' and 'patroni-raft restart --rolling --pending'");
         // Agents of earlier versions do not test pg_rewind.
         if (inspected.Any(static finding => finding.Check == FailureChecklist.Rejoining)) yield break;
         yield return Of(FailureChecklist.Rejoining, "use_pg_rewind is on", Warning, settings.Postgresql.UsePgRewind == true ? null

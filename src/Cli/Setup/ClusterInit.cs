@@ -7,6 +7,7 @@ using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Linux;
 using Patroni.Raft.Linux.Addresses;
+using Patroni.Raft.Postgres.Configuration;
 using Patroni.Raft.Postgres.Processes;
 using Patroni.Raft.Postgres.Setup;
 using Patroni.Raft.Raft.Security;
@@ -128,6 +129,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         SettingMap shared = adoption?.Settings(plan, secrets) ?? NewCluster(plan);
         // A rebuilt cluster keeps the timings of its backup, and a standby cluster those of its source.
         if (request.IsProduction) shared = shared.Merge(NodeFile.ProductionTimings()).Merge(NodeFile.FastCrashRecovery(postgres?.Major));
+        if (request.IsProduction && !adopts && source is null) shared = shared.Merge(NodeFile.Tuning());
         if (source is not null) shared = source.AddSettings(shared.Merge(secrets));
         if (followed is not null)
         {
@@ -164,6 +166,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             ? $"Creating {plan.Name} at {address}, with PostgreSQL {postgres!.Major} in {plan.Postgres!.DataDirectory}."
             : $"Adopting the PostgreSQL in {plan.Postgres!.DataDirectory} as {plan.Name} at {address}.");
         foreach (string line in Choices(node, adopts)) terminal.Output.WriteLine($"  {line}");
+        if (postgres is not null) PrintTuning(node, postgres.Major);
         return adoption is not null && (adoption.NeedsRestart(plan) || (request.Vip is not null && !adoption.ListensEverywhere));
     }
 
@@ -207,6 +210,15 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         yield return request.Vip is { } address && !adopts
             ? $"Clients: {TlsVerbs.ConnectionString($"{address.Address}", $"{node.Postgresql!.ConnectAddress.Port}")}"
             : "Clients: when all nodes have joined, 'patroni-raft tls show' prints the connection string.";
+    }
+
+    private void PrintTuning(NodeConfiguration node, int major)
+    {
+        DynamicConfiguration dynamic = DynamicConfiguration.ReadAccepted(node.Bootstrap.DynamicJson);
+        if (!dynamic.AutoTune) return;
+        terminal.Output.WriteLine("  Tuning for this machine, which any setting of yours overrides:");
+        foreach ((string name, string value) in MachineTuning.Read(AgentSettings.ForPostgres(node, dynamic), major))
+            terminal.Output.WriteLine($"    {name} = '{value}'");
     }
 
     private SettingMap NewCluster(NodePlan plan)

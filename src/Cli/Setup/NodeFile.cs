@@ -69,6 +69,16 @@ internal static class NodeFile
         return Map(("bootstrap", Map(("dcs", preparesArchive ? dynamic.With("postgresql", archive) : dynamic))));
     }
 
+    /// <summary>Turns on tuning. The number of workers must agree between the members, so the first node decides it.</summary>
+    public static SettingMap Tuning()
+    {
+        const int UsualWorkers = 8, OtherWorkers = 4;
+        int workers = Environment.ProcessorCount + OtherWorkers;
+        SettingMap dynamic = Map(("auto_tune", Flag(true)));
+        if (workers > UsualWorkers) dynamic = dynamic.With("postgresql", Map(("parameters", Map(("max_worker_processes", Number(workers))))));
+        return Map(("bootstrap", Map(("dcs", dynamic))));
+    }
+
     /// <summary>The settings of <c>--vip</c>. Only a wildcard covers an address that arrives after PostgreSQL has started.</summary>
     public static SettingMap Vip(VirtualAddress address, string device, int port) => Map(
         ("vip", Map(("addresses", List([address.ToString()])), ("interface", Text(device)))), ("postgresql", Map(("listen", Text($"*:{port}")))));

@@ -29,7 +29,10 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
     internal string Render(ConfiguredRole role, int majorVersion, string included)
     {
         StringBuilder text = new(ServerConfiguration.Header);
+        ImmutableSortedDictionary<string, string> tuned = MachineTuning.Read(settings, majorVersion);
+        TunedLines(tuned);
         text.Append(CultureInfo.InvariantCulture, $"include {Quote(included)}\n\n");
+        if (!tuned.IsEmpty) TunedLines(MachineTuning.OverInitdb(tuned, UserFileReading.ValuesOf(files.Own)));
         foreach ((string name, string value) in FileParameters(majorVersion, () => ParameterTranslation.SegmentBytesOf(settings.DataDir)))
             Line(name, value);
         text.Append("\n# recovery\n");
@@ -40,6 +43,9 @@ internal sealed class PostgresqlConf(PostgresSettings settings)
         return text.ToString();
 
         void Line(string name, string value) => text.Append(CultureInfo.InvariantCulture, $"{name} = {Quote(value)}\n");
+
+        void TunedLines(IEnumerable<KeyValuePair<string, string>> values) =>
+            text.AppendJoin("", values.Select(static one => $"{one.Key} = {Quote(one.Value)}{MachineTuning.Mark}\n"));
     }
 
     /// <summary>The values that <see cref="Render"/> writes, without those that depend on the upstream.</summary>

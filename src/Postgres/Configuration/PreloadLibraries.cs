@@ -30,6 +30,10 @@ internal static partial class PreloadLibraries
     // Every installation of the server has it.
     private const string Landmark = "libpqwalreceiver.so";
 
+    /// <summary>Whether a library is certainly installed with the server.</summary>
+    internal static bool IsShipped(string name, string serverBinary, int majorVersion) =>
+        DirectoryOf(serverBinary, majorVersion) is { } own && IsInstalled(name, [own], own);
+
     /// <summary>The parameters with the path of libraries that is in force, which people may have set in files of their own.</summary>
     internal static ImmutableSortedDictionary<string, string> WithPath(PostgresSettings settings, ImmutableSortedDictionary<string, string> parameters)
     {

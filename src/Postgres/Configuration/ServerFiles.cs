@@ -18,6 +18,9 @@ public sealed record ServerFiles(int MajorVersion, bool IsStandby)
     /// <summary>The values that the agent changes while it runs, such as <c>synchronous_standby_names</c>.</summary>
     public ImmutableSortedDictionary<string, string> Runtime { get; init; } = ServerParameters.None;
 
+    /// <summary>The values that the agent has derived from the machine. Only the agent knows its own limits.</summary>
+    public ImmutableSortedDictionary<string, string> Tuned { get; init; } = ServerParameters.None;
+
     /// <summary>The values in postgresql.conf and its included files. Null if the file was not read.</summary>
     public ImmutableSortedDictionary<string, string>? Written { get; init; }
 
@@ -41,6 +44,7 @@ public sealed record ServerFiles(int MajorVersion, bool IsStandby)
                 SegmentBytes = ParameterTranslation.SegmentBytesOf(settings.DataDir),
                 Runtime = ServerParameters.Of(
                     runtime.SelectMany(name => UserFileReading.ValuesOf(Path.Combine(settings.EffectiveConfigDir, name)))),
+                Tuned = MachineTuning.In(DurableFile.TryRead(files.Configuration) ?? ""),
                 Written = written,
                 HbaLines = [.. (DurableFile.TryRead(hba) ?? "").Split('\n')],
             };

@@ -3,6 +3,8 @@ namespace Patroni.Raft.Postgres.Configuration;
 /// <summary>The places from which PostgreSQL takes a setting. A later one wins.</summary>
 public enum ServerLayer
 {
+    /// <summary>The values of <see cref="MachineTuning"/>.</summary>
+    Tuning,
     /// <summary>postgresql.base.conf, or <c>custom_conf</c>.</summary>
     OwnFile,
     /// <summary>The postgresql.conf that the agent writes.</summary>
@@ -25,9 +27,12 @@ public static class ServerLayers
     public static IReadOnlyDictionary<string, LayeredValue> Resolve(PostgresSettings settings, ServerFiles files)
     {
         PostgresSettings inRole = settings.In(files.IsStandby);
+        IEnumerable<string> ofInitdb = MachineTuning.OverInitdb(files.Tuned, files.User.Own).Select(static value => value.Key);
+        UserFileReading user = files.User with { Own = files.User.Own.RemoveRange(ofInitdb) };
         return Merge(
         [
-            .. Around(files.User, new PostgresqlConf(inRole).Values(files.MajorVersion, files.SegmentBytes)),
+            new(ServerLayer.Tuning, files.Tuned),
+            .. Around(user, new PostgresqlConf(inRole).Values(files.MajorVersion, files.SegmentBytes)),
             new(ServerLayer.Runtime, files.Runtime),
             new(ServerLayer.CommandLine, EnforcedParameters.Configured(inRole, files.MajorVersion)),
         ], static name => !PostgresqlConf.IsRecoveryOfAgent(name));
@@ -35,7 +40,7 @@ public static class ServerLayers
 
     /// <summary>The lasting value of one parameter, or null for the default. Reads the operator's files.</summary>
     /// <param name="settings">The instance.</param>
-    /// <param name="name">A parameter that is not on the command line.</param>
+    /// <param name="name">A parameter that is neither on the command line nor tuned.</param>
     /// <param name="configured">The value that the agent writes or would write, or null.</param>
     internal static string? ValueOf(PostgresSettings settings, string name, string? configured) => Merge(
         Around(UserFileReading.Read(settings), configured is null ? [] : [new(name, configured)]),

@@ -106,6 +106,9 @@ public sealed record DynamicConfiguration
     /// <summary>No automatic failover.</summary>
     public bool Pause { get; private init; }
 
+    /// <summary>Whether each member derives PostgreSQL's settings from its machine.</summary>
+    public bool AutoTune { get; private init; }
+
     /// <summary>Whether PostgreSQL stays stopped on all members, while the leader keeps its lease.</summary>
     public bool ClusterStopped { get; private init; }
 
@@ -234,6 +237,7 @@ public sealed record DynamicConfiguration
             FailsafeMode = SettingReader.Boolean(d["failsafe_mode"]) ?? false,
             CheckTimeline = SettingReader.Boolean(d["check_timeline"]) ?? false,
             Pause = SettingReader.Boolean(d["pause"]) ?? false,
+            AutoTune = SettingReader.Boolean(d["auto_tune"]) ?? false,
             ClusterStopped = SettingReader.Boolean(d["cluster_stopped"]) ?? false,
             MemberSlotsTtlMs = SettingReader.Milliseconds(d["member_slots_ttl"]) ?? 1_800_000,
             Remote = remote,

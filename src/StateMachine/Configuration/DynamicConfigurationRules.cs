@@ -32,6 +32,7 @@ public static partial class DynamicConfigurationRules
     {
         "primary_stall_timeout" => FeatureLevels.StallsLevel,
         "primary_recovery_timeout" => FeatureLevels.RecoveryTimeoutLevel,
+        "auto_tune" => FeatureLevels.TuningLevel,
         "cluster_stopped" => FeatureLevels.ClusterStopLevel,
         "backup" => FeatureLevels.BackupsLevel,
         "synchronous_cross_site" or "preferred_site" or "preferred_site_delay" => FeatureLevels.CrossSiteLevel,

@@ -48,6 +48,9 @@ public static class FeatureLevels
     /// <summary>The feature level from which the log knows <c>cluster_stopped</c>.</summary>
     public const int ClusterStopLevel = 9;
 
+    /// <summary>The feature level from which the log knows <c>auto_tune</c>.</summary>
+    public const int TuningLevel = 9;
+
     /// <summary>The feature level from which an event names the logical slots that a demotion leaves without a consumer.</summary>
     public const int AbandonedSlotsLevel = 9;
 

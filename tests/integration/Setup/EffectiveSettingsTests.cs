@@ -20,6 +20,7 @@ public sealed class EffectiveSettingsTests
             await File.AppendAllTextAsync(Path.Combine(node.Data, "postgresql.base.conf"), "work_mem = 5MB\nssl = off\n");
         await cluster.MustAsync("backup", "setup", "--repo", Directory.CreateDirectory($"{cluster.Root}/repo").FullName, "-c", primary.File);
         await AgreeAsync(nodes, ("work_mem", "file (postgresql.base.conf)"), ("ssl", "agent (managed TLS)"),
+            ("shared_buffers", "agent (auto_tune)"), ("shared_preload_libraries", "agent (auto_tune)"),
             ("archive_command", "agent (backup setup)"), ("restore_command", "agent (backup setup)"));
 
         await SetAsync([.. Values("parameters", "dynamic")]);

@@ -58,7 +58,7 @@ def everyday_changes(walk):
     walk.section('Change a PostgreSQL parameter')
     await_setting(walk, 'work_mem', '16MB')
     walk.section('Add an extension')
-    await_setting(walk, 'shared_preload_libraries', 'pg_stat_statements')
+    await_setting(walk, 'shared_preload_libraries', 'pg_stat_statements,auto_explain')
     walk.settle()
     for command in ('patroni-raft doctor', 'patroni-raft events', f'journalctl -u {UNIT}', 'patroni-raft backup list'):
         walk.text(command)
@@ -159,6 +159,15 @@ def configuration(walk):
     walk.section('Configuration', replace={'--validate-config FILE': f'--validate-config {FILE} -i', 'FILE': FILE})
 
 
+def tuning(walk):
+    edit(walk, '-s auto_tune=false')
+    walk.do('patroni-raft restart --rolling --pending --drain 1 --force')
+    await_setting(walk, 'shared_buffers', '128MB')
+    walk.settle()
+    walk.section('Turn on tuning in an existing cluster')
+    await_setting(walk, 'shared_buffers', '-v 128MB')
+
+
 def connecting(walk):
     walk.section('Multi-host URI')
     walk.section('Virtual IP')
@@ -195,5 +204,5 @@ def point_in_time_recovery(walk):
 PAGES = {
     page.__name__.replace('_', '-') + '.md': page
     for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
-                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup)
+                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup, tuning)
 }
