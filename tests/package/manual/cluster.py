@@ -37,8 +37,10 @@ class Cluster:
 
     def run(self, command, host='node1', user='root'):
         """Runs shell commands, and confirms their questions."""
+        # A program reads all of its input, so each call gets an answer of its own.
+        command = f'patroni-raft() {{ command patroni-raft "$@" <<<y; }}\n{command}'
         remote = f'cd / && sudo -Hu {user} bash -ec {shlex.quote(command)}'
-        return output_of(['ssh', '-F', self.directory / 'ssh_config', host, remote], input='y\n' * 3)
+        return output_of(['ssh', '-F', self.directory / 'ssh_config', host, remote], input='y\n')
 
     def view(self, host='node1'):
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
