@@ -137,6 +137,9 @@ public static class LocalConfigurationSchema
 
     private static SettingSchema Tls() => Section("tls", "The node's managed certificate, after 'init' or 'tls enable'. See docs/tls.md.",
     [
+        Of("endpoint", SettingType.Text,
+            "Host name or address under which clients reach the primary, such as a load balancer's. Used in the certificate, "
+                + "and in the connection strings of dsn and tls show.", "", Local),
         Of("names", SettingType.TextList, "Further host names and IP addresses, such as those of a load balancer.", "", Local),
         Ranged("certificate_lifetime", SettingType.Duration, "Validity of a certificate. The agent renews it after a third of this time.",
             10_000, 825 * 86_400_000L, "90d", Local),

@@ -20,7 +20,7 @@ public sealed record TlsRequest(
 /// <param name="Refusal">Why the state or the goal is refused, and the next step.</param>
 /// <param name="Pending">Why the state that was sent is not in effect yet.</param>
 /// <param name="HasOwnCertificate">Whether the operator provides the certificate of PostgreSQL.</param>
-/// <param name="VirtualAddress">The first virtual IP.</param>
+/// <param name="VirtualAddress">The endpoint, or else the first virtual IP.</param>
 /// <param name="IsRequired">Whether the node requires TLS, also if it has lost its state.</param>
 /// <param name="Configuration">The dynamic configuration as JSON, on request. It can contain secrets.</param>
 public sealed record TlsReply(

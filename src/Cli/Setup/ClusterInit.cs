@@ -26,6 +26,8 @@ internal sealed record InitRequest(string Scope, bool Adopts, string? Dsn, strin
 
     public VirtualAddress? Vip { get; init; }
 
+    public string? Endpoint { get; init; }
+
     /// <summary>A token of the cluster that the new one follows, and REST APIs to ask before the one in the token.</summary>
     public (JoinToken Token, IReadOnlyList<Uri> Members)? StandbyOf { get; init; }
 }
@@ -62,6 +64,8 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (request.Vip is { } vip && !node.Vip.Addresses.Contains(vip))
             throw new CliException($"{file} exists without the virtual IP {vip}, and is not changed. Add the address as in docs/connecting.md.");
 
+        if (request.Endpoint is { } endpoint && TlsSettings.EndpointOf(node) != endpoint)
+            throw new CliException($"{file} exists without the endpoint {endpoint}, and is not changed. Add it as in docs/connecting.md.");
         terminal.Output.WriteLine(isNew ? $"Wrote {file}, which contains the passwords." : $"{node.Name} is already set up in {file}.");
         await Service.GrantCapabilitiesAsync(node, cancellation);
         switch (choices.Start)
@@ -142,6 +146,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         }
         if (request.IsProduction) shared = shared.Merge(NodeFile.Production(preparesArchive: !adopts));
         if (request.Vip is { } vip) shared = shared.Merge(NodeFile.Vip(vip, InterfaceFor(vip), plan.Postgres!.Port));
+        if (request.Endpoint is { } endpoint) shared = shared.Merge(NodeFile.Endpoint(endpoint, plan.Postgres!.Port));
         // The node names itself, so that an empty Raft directory never becomes a second cluster.
         string text = NodeFile.Render(plan, [plan.Addresses.ApiUrl], shared.Merge(secrets));
         NodeConfiguration node = await machine.ValidateAsync(text, isPostgresPortHeld: inTheWay is not null);
@@ -167,7 +172,7 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
             : $"Adopting the PostgreSQL in {plan.Postgres!.DataDirectory} as {plan.Name} at {address}.");
         foreach (string line in Choices(node, adopts)) terminal.Output.WriteLine($"  {line}");
         if (postgres is not null) PrintTuning(node, postgres.Major);
-        return adoption is not null && (adoption.NeedsRestart(plan) || (request.Vip is not null && !adoption.ListensEverywhere));
+        return adoption is not null && (adoption.NeedsRestart(plan) || (TlsSettings.EndpointOf(node) is not null && !adoption.ListensEverywhere));
     }
 
     private static CliException EarlierNode(NodePlan plan) => new($"{plan.RaftDirectory} contains the Raft log of an earlier node. "
@@ -205,10 +210,11 @@ internal sealed class ClusterInit(Machine machine, InitRequest request, Recovery
         if (request.IsProduction) yield return "Replication: quorum commit, preferring standbys in other sites.";
         if (request.IsProduction && !adopts) yield return "Archiving: archive_mode is on, but WAL is discarded until you set up backups.";
         if (request.Vip is { } vip) yield return $"Virtual IP: {vip} on {node.Vip.Interface}. PostgreSQL listens on all addresses.";
+        if (request.Endpoint is { } endpoint) yield return $"Endpoint: {endpoint}. PostgreSQL and the REST API listen on all addresses.";
         if (!request.IsProduction) yield break;
         // An adopted server may keep its own certificate.
-        yield return request.Vip is { } address && !adopts
-            ? $"Clients: {TlsVerbs.ConnectionString($"{address.Address}", $"{node.Postgresql!.ConnectAddress.Port}")}"
+        yield return TlsSettings.EndpointOf(node) is { } address && !adopts
+            ? $"Clients: {new ConnectionStrings([new(address, node.Postgresql!.ConnectAddress.Port)], ServerTrust.Verified).Libpq()}"
             : "Clients: when all nodes have joined, 'patroni-raft tls show' prints the connection string.";
     }
 

@@ -1,5 +1,6 @@
 using Patroni.Raft.Agent.Setup;
 using Patroni.Raft.Api.Contracts;
+using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Postgres.Directories;
 using Patroni.Raft.Postgres.Setup;
 

@@ -27,6 +27,7 @@ internal static class NodeFile
             + "Never copy data_dir to another node, and never restore it from a backup."),
         ("bootstrap", "Used to create the cluster, and by 'restore'. Change the settings below dcs, also pg_hba, with 'patroni-raft edit-config'."),
         ("postgresql", "The PostgreSQL of this node. The agent starts it, and writes its configuration files."),
+        ("tls", "The names in this node's managed certificate."),
         ("vip", "The address that follows the primary, and the interface of this node for it."),
     ];
 
@@ -83,6 +84,10 @@ internal static class NodeFile
     public static SettingMap Vip(VirtualAddress address, string device, int port) => Map(
         ("vip", Map(("addresses", List([address.ToString()])), ("interface", Text(device)))), ("postgresql", Map(("listen", Text($"*:{port}")))));
 
+    /// <summary>The settings of <c>--endpoint</c>.</summary>
+    public static SettingMap Endpoint(string name, int port) =>
+        Map(("tls", Map(("endpoint", Text(name)))), ("postgresql", Map(("listen", Text($"*:{port}")))));
+
     /// <summary>The whole file: the node's own settings, then those of the cluster.</summary>
     /// <param name="plan">The node.</param>
     /// <param name="join">The REST APIs for <c>raft.join</c>.</param>
@@ -91,9 +96,13 @@ internal static class NodeFile
     public static string Render(NodePlan plan, IEnumerable<string> join, SettingMap shared, string? wildcard = null)
     {
         SettingMap raft = Map(("self_addr", Text(plan.At(plan.RaftPort))), ("data_dir", Text(plan.RaftDirectory)), ("join", List(join)));
+        // A load balancer can deliver packets that still carry its own address, also for its health checks.
+        bool hasEndpoint = shared.Find("tls.endpoint") is not null;
+        if (hasEndpoint) wildcard = "*";
+        string api = hasEndpoint ? $"*:{plan.ApiPort}" : plan.At(plan.ApiPort);
         SettingMap document = Map(
             ("scope", Text(plan.Scope)), ("name", Text(plan.Name)),
-            ("restapi", Map(("listen", Text(plan.At(plan.ApiPort))), ("connect_address", Text(plan.At(plan.ApiPort))))),
+            ("restapi", Map(("listen", Text(api)), ("connect_address", Text(plan.At(plan.ApiPort))))),
             ("raft", plan.Postgres is null ? raft.With("witness", Flag(true)) : raft));
         if (plan.Site is { } site) document = document.With("site", Text(site));
         if (plan.Postgres is { } postgres) document = document.With("postgresql", PostgresSection(plan, postgres, wildcard));

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Patroni.Raft.Agent.Configuration;
 using Patroni.Raft.Cli.Backups;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Parsing;
@@ -28,12 +29,13 @@ internal static class SetupVerbs
         Option<string?> locale = SetupOptions.Text("--locale", "LOCALE", $"Locale of the new databases (default: {NodeFile.DefaultLocale})");
         Option<bool> production = new("--production") { Description = "Require TLS, use quorum commit, and prepare WAL archiving" };
         Option<string?> vip = SetupOptions.Text("--vip", "CIDR", "Virtual IP address that follows the primary, such as 10.0.0.10/24");
+        Option<string?> endpoint = SetupOptions.Text("--endpoint", "NAME", "Host name or address of the load balancer that clients use");
         Option<bool> rejectPlain = new("--reject-plain")
         { Description = "With --adopt --production: continue although clients are connected without TLS" };
         Option<string?> standbyOf = SetupOptions.Text("--standby-of", "TOKEN",
             "Create a standby cluster of the cluster that has issued this token. With -, read the token from standard input");
         var command = new Command("init", "Create a cluster with this machine as its first node")
-            { scope, production, vip, adopt, dsn, rejectPlain, standbyOf, locale };
+            { scope, production, vip, endpoint, adopt, dsn, rejectPlain, standbyOf, locale };
         options.AddTo(command);
         var source = new RebuildOptions();
         source.AddTo(command);
@@ -55,6 +57,8 @@ internal static class SetupVerbs
                 IsProduction = parsed.GetValue(production),
                 RejectsPlain = parsed.GetValue(rejectPlain),
                 StandbyOf = parsed.GetValue(standbyOf) is { } token ? (ClusterJoin.ParseToken(token, terminal), client.Addresses(parsed)) : null,
+                Endpoint = parsed.GetValue(endpoint) is var host && (host is null || TlsSettings.IsName(host)) ? host
+                    : throw new CliException($"--endpoint needs {TlsSettings.NameRule}.", 2),
                 Vip = parsed.GetValue(vip) is not { } text ? null : VirtualAddress.Parse(text)
                     ?? throw new CliException("--vip needs an unused address with a prefix length, such as 10.0.0.10/24.", 2),
             };

@@ -46,28 +46,16 @@ internal static class TlsVerbs
         return new("tls", "Manage the certificates of PostgreSQL and the REST API") { show, enable, rotate };
     }
 
-    /// <summary>
-    /// A libpq connection string. A lost host sends no reset, so without the timeouts a client would wait for TCP's
-    /// retransmissions long after the failover. None of them cancels a commit.
-    /// </summary>
-    public static string ConnectionString(string hosts, string ports, string tls = "sslmode=verify-full sslrootcert=ca.crt") =>
-        $"host={hosts} port={ports} target_session_attrs=read-write "
-        + $"connect_timeout=2 keepalives_idle=2 keepalives_interval=1 tcp_user_timeout=8000 {tls}";
-
     private static void Show(TlsReply cluster, Terminal terminal)
     {
         TlsState state = cluster.State ?? throw new CliException(NotEnabled);
-        TlsMember[] servers = [.. cluster.Members.Where(static member => member.Host is { Length: > 0 })];
-        string hosts = string.Join(',', servers.Select(server => cluster.VirtualAddress ?? server.Host));
-        string ports = string.Join(',', servers.Select(static server => server.Port));
-        if (servers.DistinctBy(static server => server.Port).ToArray() is [{ Port: { } port }]) (hosts, ports) = (cluster.VirtualAddress ?? hosts, $"{port}");
-
+        string connection = ConnectionStrings.Of(cluster).Libpq();
         terminal.Output.Write(state.Roots());
         terminal.Error.WriteLine(cluster.HasOwnCertificate
             ? "PostgreSQL has its own certificates, so this CA is only for the REST API. Connect with:\n"
-                + $"  {ConnectionString(hosts, ports, "sslmode=require")}\n"
+                + $"  {connection}\n"
                 + "That encrypts, but does not verify the server. For sslmode=verify-full, use the CA of your own certificates."
-            : $"Save the CA as ca.crt on each client, and connect with:\n  {ConnectionString(hosts, ports)}");
+            : $"Save the CA as ca.crt on each client, and connect with:\n  {connection}");
         if (state.ContinueRotation() is not null) terminal.Error.WriteLine($"The CA is being replaced. {FinishAdvice}");
     }
 

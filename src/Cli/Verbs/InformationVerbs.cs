@@ -3,6 +3,8 @@ using System.Globalization;
 using Patroni.Raft.Api.Contracts;
 using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Cli.Output;
+using Patroni.Raft.Cli.Parsing;
+using Patroni.Raft.StateMachine.Configuration;
 using Command = System.CommandLine.Command;
 
 namespace Patroni.Raft.Cli.Verbs;
@@ -82,8 +84,10 @@ internal static class InformationVerbs
         var member = new Option<string?>("--member", "-m") { Description = "Generate a dsn for this member" };
         var all = new Option<bool>("--all")
         { Description = "Print a multi-host URI of all members, which stays valid after a failover" };
+        var driver = new Option<string?>("--driver")
+        { Description = "Print a connection string for an application, with TLS and timeouts" }.OneOf(ConnectionStrings.Drivers);
         var command = new Command("dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader")
-            { name, role, member, all, ClusterVerb.Group() };
+            { name, role, member, all, driver, ClusterVerb.Group() };
         command.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(role) is not null && parsed.GetValue(member) is not null)
@@ -99,6 +103,17 @@ internal static class InformationVerbs
 
             var (cluster, view) = await ClusterVerb.OpenAsync(client, parsed, parsed.GetValue(name), stop);
             using var opened = cluster;
+            if (parsed.GetValue(driver) is { } chosen)
+            {
+                if (parsed.GetValue(all) || named is not null || parsed.GetValue(role) is not null)
+                    throw new CliException("--driver cannot be used with --all, --member or --role.", 2);
+                using SignedClient signed = client.OpenSigned(parsed);
+                ConnectionStrings strings = ConnectionStrings.Of(await new TlsRollout(signed.Found, terminal).ReadAsync(stop));
+                long ttlMs = DynamicConfiguration.ReadAccepted(SettingJson.Write(await cluster.ConfigAsync(stop))).TtlMs;
+                terminal.Output.WriteLine(strings.For(chosen, ttlMs));
+                return 0;
+            }
+
             if (parsed.GetValue(all))
             {
                 terminal.Output.WriteLine(UriOfAll(view, parsed.GetValue(role) ?? "leader"));

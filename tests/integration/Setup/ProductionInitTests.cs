@@ -39,6 +39,40 @@ public sealed class ProductionInitTests
     });
 
     [Fact]
+    public Task Every_node_serves_the_endpoint_and_the_printed_strings_verify_it() => SetupCluster.RunAsync(async cluster =>
+    {
+        const string Endpoint = "127.0.0.77";
+        (SetupNode first, SetupNode second) = (cluster["n1"], cluster["n2"]);
+        await cluster.RefusedAsync("without a port", ["init", "main", "--endpoint", "db:5432", .. first.Options]);
+        await cluster.MustAsync(["init", "main", "--production", "--endpoint", Endpoint, .. first.Options]);
+        await cluster.MustAsync("edit-config", "--force", "-s", "ttl=60", "-c", first.File);
+        await TlsClients.SaveRootsAsync(cluster, first);
+        await ConnectAsync();
+
+        // The ports differ, so the strings now have two servers.
+        await cluster.MustAsync(["join", await cluster.TokenAsync(first), .. second.Options]);
+        await ConnectAsync();
+        await cluster.RefusedAsync("one host only", "dsn", "--driver", "node-postgres", "-c", first.File);
+        Assert.Equal("1\n", (await TlsClients.PsqlAsync(second, $"host={Endpoint} {TlsClients.Verified(second)}")).Output);
+        Assert.Equal(200, (await Rest.SendAsync(HttpMethod.Get, $"http://{Endpoint}:{second.ApiPort}/health")).Status);
+
+        async Task<string> DsnAsync(string driver) =>
+            (await cluster.MustAsync("dsn", "--driver", driver, "-c", first.File)).Output.Trim().Replace("ca.crt", TlsClients.RootsOf(first));
+
+        // A login on a busy machine can take longer than the printed 2 s.
+        async Task ConnectAsync()
+        {
+            const string Sql = "SELECT host(inet_server_addr()) WHERE NOT pg_is_in_recovery()";
+            Assert.Equal($"{Endpoint}\n", (await TlsClients.PsqlAsync(first, await DsnAsync("libpq") + " connect_timeout=60", Sql)).Output);
+            string login = $"Username=postgres;Password={first.Configuration.Postgresql!.Superuser.Password}";
+            await using var connection = new NpgsqlConnection($"{await DsnAsync("npgsql")};Timeout=60;Pooling=false;{login}");
+            await connection.OpenAsync();
+            await using var command = new NpgsqlCommand(Sql, connection);
+            Assert.Equal(Endpoint, await command.ExecuteScalarAsync());
+        }
+    });
+
+    [Fact]
     public Task Adopted_server_requires_TLS_and_keeps_its_archive_settings() => SetupCluster.RunAsync(async cluster =>
     {
         SetupNode node = cluster["n1"];

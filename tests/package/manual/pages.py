@@ -170,6 +170,7 @@ def tuning(walk):
 
 def connecting(walk):
     walk.section('Multi-host URI')
+    walk.section('Drivers')
     walk.section('Virtual IP')
 
 
@@ -182,8 +183,10 @@ def upgrades(walk):
 
 def backup(walk):
     for heading in ('Take and verify backups', 'See to which times you can recover', 'Set the retention',
-                    'The repository is full', 'Turn backups off', 'Set up backups'):
+                    'The repository is full', 'Turn backups off'):
         walk.section(heading)
+    # The repository already has this cluster's backups.
+    walk.section('Set up backups', replace={'backup setup': 'backup setup --force'})
 
 
 def point_in_time_recovery(walk):

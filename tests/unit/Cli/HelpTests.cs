@@ -18,7 +18,7 @@ public sealed class HelpTests
     {
         ["show-config"] = ["--effective", "--name"],
         ["demote-cluster"] = ["--timeout", "--check"],
-        ["dsn"] = ["--all"],
+        ["dsn"] = ["--all", "--driver"],
         ["edit-config"] = ["--history", "--revert"],
         ["failover"] = ["--site"],
         ["list"] = ["--site"],

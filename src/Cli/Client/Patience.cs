@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace Patroni.Raft.Cli.Setup;
+namespace Patroni.Raft.Cli.Client;
 
 /// <summary>A wait with a limit that tells the operator its reason. Short waits stay silent.</summary>
 /// <param name="limit">The longest wait without progress.</param>

@@ -1,9 +1,8 @@
 using Patroni.Raft.Agent.Tls;
-using Patroni.Raft.Cli.Client;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Tls;
 
-namespace Patroni.Raft.Cli.Setup;
+namespace Patroni.Raft.Cli.Client;
 
 /// <summary>Brings a TLS state to every member. The members store the progress, so an interrupted command can be repeated anywhere.</summary>
 internal sealed class TlsRollout(FoundCluster cluster, Terminal terminal)
