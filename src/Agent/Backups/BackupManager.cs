@@ -161,10 +161,10 @@ public sealed partial class BackupManager
         started?.Stop.Dispose();
         StartedWork next = started = new(new(configuration, cluster, Repositories, Monitor, isPrimary, log),
             jobs.Create<BackupRun>($"the {run.Title}"), CancellationTokenSource.CreateLinkedTokenSource(ending), new());
-        CancellationToken stop = next.Stop.Token;
+        CancellationToken cancellation = next.Stop.Token;
         next.Job.Start(0, async _ =>
         {
-            BackupRun result = await next.Work.RunAsync(run, stop);
+            BackupRun result = await next.Work.RunAsync(run, cancellation);
             next.Ended.SetResult();
             return result;
         }, CancellationToken.None);

@@ -235,7 +235,7 @@ internal sealed class RaftMetrics
             SetVolumes(snapshot);
             primaryStalled.Set(snapshot.Stall == StallCause.None ? 0 : 1);
             recentFailovers.Set(Failovers.InLastHour(snapshot.State, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
-            bool discardsWal = snapshot is { Report.Role: PostgresRole.Primary, Postgres: { Archiver: null or { Discards: true } } };
+            bool discardsWal = snapshot is { Report.Role: PostgresRole.Primary, Postgres.Archiver: null or { Discards: true } };
             noBackups.Set(BackupHealth.AwaitsSetup(snapshot.State, discardsWal) ? 1 : 0);
             archivingFails.Set(snapshot.ArchivingFails ? 1 : 0);
             archiveBacklog.Set(snapshot.ArchiveBacklog);
