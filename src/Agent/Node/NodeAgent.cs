@@ -92,7 +92,7 @@ public sealed partial class NodeAgent : VoterAgent, INode, IAsyncDisposable
             return 1;
         }
         // An earlier agent may have died while the socket was hidden. The disk may hang, so nothing waits for this.
-        _ = Task.Run(() => Voter.Raft.HideSocket(Voter.Self.Value, false));
+        _ = Voter.Jobs.Run("the restoration of the Raft socket", () => Voter.Raft.HideSocket(Voter.Self.Value, false));
         (int? code, Task work) = await DriveAsync(this, ended.Task, looksEnded.Task);
         // The log stopped (failed disk, an entry of a later version) or the loop broke an invariant: without either there is no lease to keep.
         if (code is null && parts.Fencing.IsArmed && driver.State.Lease.Keeper.Held is not { Unbounded: true })
