@@ -32,8 +32,9 @@ def mentions(page, command):
 
 
 def missing_lines(shown, output):
-    """The lines of a page that an output lacks. Numbers and widths do not count, and three dots stand for any text."""
+    """The lines of a page that an output lacks. Quantities and widths do not count. Three dots are any text."""
     def plain(text):
+        text = re.sub(r'\d[\d.]* (ms|s|min|h|[kMG]i?B)\b( \d+ s\b)?|never', '0', text)
         return re.sub(r'([ -])\1+', r'\1', re.sub(r'[0-9A-F]*\d[0-9A-F]*', '0', text)).strip()
 
     return [line for line in shown if any(plain(part) not in plain(output) for part in line.split('...'))]

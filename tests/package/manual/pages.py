@@ -181,9 +181,27 @@ def upgrades(walk):
     walk.section('PostgreSQL minor upgrade', replace={'15.19': version})
 
 
+def wal_archive(walk):
+    walk.section('Check the archive')
+    walk.do('chmod 0 /mnt/backups/archive')
+    switch = "psql -c \"SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()\""
+    walk.do(f'{switch} && {switch}', user='postgres')
+    walk.until("patroni-raft list | grep -F '[archive.failing]'")
+    walk.section('Repair archiving')
+    walk.section('Discard unarchived WAL')
+    walk.until('patroni-raft archive | grep ^gap')
+    walk.section('Close a gap', 0, replace={'archive': 'archive || true'})
+    walk.do('chmod 750 /mnt/backups/archive')
+    walk.until('patroni-raft backup now --full')
+    walk.settle()
+    walk.section('Close a gap', 1)
+    walk.section('Fail over while the archive hangs', replace={'NAME': 'node2'})
+
+
 def backup(walk):
+    walk.do('patroni-raft backup now')
     for heading in ('Take and verify backups', 'See to which times you can recover', 'Set the retention',
-                    'The repository is full', 'Turn backups off'):
+                    'Let the old backups expire', 'The repository is full', 'Turn backups off'):
         walk.section(heading)
     # The repository already has this cluster's backups.
     walk.section('Set up backups', replace={'backup setup': 'backup setup --force'})
@@ -207,5 +225,6 @@ def point_in_time_recovery(walk):
 PAGES = {
     page.__name__.replace('_', '-') + '.md': page
     for page in (maintenance, troubleshooting, tls, configuration, membership, everyday_changes, secrets, sites, slots,
-                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup, tuning)
+                 synchronous, point_in_time_recovery, failover, upgrades, topologies, connecting, backup, tuning,
+                 wal_archive)
 }
