@@ -523,3 +523,17 @@ tests:
             exp_annotations:
               summary: n1 of a has been manually fenced or in node maintenance for a day
               description: "`patroni-raft list` shows the operator and the reason. Return the member to service with `patroni-raft maintenance off NODE` or `patroni-raft unfence NODE`."
+
+  - name: a check that keeps timing out
+    interval: 1m
+    input_series:
+      - {series: 'patroni_raft_condition{scope="a",name="n1",code="raft.link",status="not_checked",level="warning"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: PatroniRaftNotChecked, exp_alerts: []}
+      - eval_time: 16m
+        alertname: PatroniRaftNotChecked
+        exp_alerts:
+          - exp_labels: {severity: warning, scope: a, name: n1, code: raft.link}
+            exp_annotations:
+              summary: n1 of a cannot check raft.link
+              description: "The next failover is not known to work. `patroni-raft list` shows the cause and the next step."

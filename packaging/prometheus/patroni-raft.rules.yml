@@ -78,6 +78,14 @@ groups:
           summary: "{{ $labels.name }} of {{ $labels.scope }} has the problem {{ $labels.code }}"
           description: "`patroni-raft list` shows the cause and the next step. docs/problems.md explains each code."
 
+      - alert: PatroniRaftNotChecked
+        expr: max by (scope, name, code) (patroni_raft_condition{status="not_checked"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} of {{ $labels.scope }} cannot check {{ $labels.code }}"
+          description: "The next failover is not known to work. `patroni-raft list` shows the cause and the next step."
+
       - alert: PatroniRaftDiskLow
         expr: patroni_raft_problem{code="disk.low"} == 1
         for: 30s

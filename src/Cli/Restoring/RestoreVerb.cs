@@ -93,6 +93,11 @@ internal static class RestoreVerb
             var target = parsed.GetValue(to) is { } time ? RecoveryTarget.At(Past(time))
                 : parsed.GetValue(named) is { } point ? RecoveryTarget.Named(point)
                 : parsed.GetValue(latest) ? RecoveryTarget.Latest : null;
+            if (target is not null && parsed.GetValue(check))
+            {
+                foreach (string line in (await cluster.ReadAsync(stop)).ConditionLines) terminal.Error.WriteLine($"Warning: {line}.");
+            }
+
             try
             {
                 await (target is not null ? restore.BeginAsync(target, parsed.GetValue(method), parsed.GetValue(check), stop)
