@@ -47,6 +47,8 @@ internal sealed class DriftOracle(DriftCluster cluster, List<DriftCase> cases)
         {
             foreach (string name in drift.Lines["event"].Prepend(Events[random.Next(Events.Length)]).Reverse().Distinct())
                 await SurvivesAsync(name, HostsOf(cases[0])[0]);
+            // A change that replicates is undone on the new primary.
+            if (cases[0].Place == "cluster") primary = await cluster.WholeAsync(isGreen: false);
         }
         foreach ((DriftHost host, string step) in Steps("undo")) await host.RunAsync(step);
         DriftHost last = await cluster.WholeAsync(isGreen: true);
