@@ -12,39 +12,31 @@ namespace Patroni.Raft.Agent.Rehearsals;
 /// <param name="ending">Ends the rounds.</param>
 internal sealed class RehearsalJob(BackgroundJobs jobs, string name, string code, string nextStep, CancellationToken ending)
 {
-    /// <summary>Longer than a login and its queries may take.</summary>
+    /// <summary>Longer than a login and its queries may take. With the pause before the round, it is less than a minute.</summary>
     internal const long OverdueMs = 25_000;
 
     private readonly BackgroundJob<RehearsalTracker> job = jobs.Create<RehearsalTracker>(name);
     private readonly RehearsalFailure overdue = RehearsalFailure.NotChecked(code, $"{name} does not finish in time; {nextStep}");
     private long startedMs;
-    private long roundMs;
-
-    /// <summary>Whether the rounds log in to PostgreSQL, and therefore run less often.</summary>
-    public bool LogsIn { get; init; }
+    private volatile bool wasOverdue;
 
     /// <summary>The rounds so far.</summary>
     public RehearsalTracker Known => job.Last?.Value ?? RehearsalTracker.None;
 
     /// <summary>The confirmed results. Only a round that ends in time clears an overdue one, so slow rounds give a steady report.</summary>
     public ImmutableArray<RehearsalFailure> Results =>
-        (job.IsRunning && jobs.NowMs - startedMs > OverdueMs) || Volatile.Read(ref roundMs) > OverdueMs
-            ? Known.Confirmed.Add(overdue)
-            : Known.Confirmed;
+        (job.IsRunning && jobs.NowMs - startedMs > OverdueMs) || wasOverdue ? Known.Confirmed.Add(overdue) : Known.Confirmed;
 
     /// <summary>Starts a round if one is due. A null among its results is a check that passed.</summary>
     public void Start(Func<CancellationToken, Task<IEnumerable<RehearsalFailure?>>> round, long? pauseMs = null)
     {
         long nowMs = jobs.NowMs;
-        pauseMs ??= job.Last is null ? RehearsalTracker.FirstPauseMs
-            : LogsIn ? Known.PauseAfterLoginsMs(Volatile.Read(ref roundMs))
-            : Known.PauseMs;
-        if (job.Start(pauseMs.Value, RunAsync, ending)) startedMs = nowMs;
+        if (job.Start(pauseMs ?? job.Last?.Value.PauseMs ?? RehearsalTracker.FirstPauseMs, RunAsync, ending)) startedMs = nowMs;
 
         async Task<RehearsalTracker> RunAsync(CancellationToken cancellation)
         {
             ImmutableArray<RehearsalFailure> found = [.. (await round(cancellation)).OfType<RehearsalFailure>()];
-            Volatile.Write(ref roundMs, jobs.NowMs - nowMs);
+            wasOverdue = jobs.NowMs - nowMs > OverdueMs;
             return Known.Observe(found);
         }
     }
@@ -52,7 +44,7 @@ internal sealed class RehearsalJob(BackgroundJobs jobs, string name, string code
     /// <summary>Forgets the results, because they no longer apply.</summary>
     public void Reset()
     {
-        Volatile.Write(ref roundMs, 0);
+        wasOverdue = false;
         job.Reset();
     }
 }

@@ -27,11 +27,9 @@ internal sealed class RehearsalMonitor(LocalInstance instance, ConfigurationStor
     private const long UrgentPauseMs = 1_000;
     private const int RepairLooks = 20, RepairPauseMs = 250;
     private readonly RehearsalJob server = new(instance.Jobs, "the rehearsal on the local server", ProblemCodes.StartFiles,
-        "check the load of PostgreSQL, and the mounts of its files", ending)
-    { LogsIn = true };
+        "check the load of PostgreSQL, and the mounts of its files", ending);
     private readonly RehearsalJob logins = new(instance.Jobs, "the rehearsal of logins at other members", ProblemCodes.ReplicationLogin,
-        "check the name resolution and the network", ending)
-    { LogsIn = true };
+        "check the name resolution and the network", ending);
     private readonly RehearsalJob repository = new(instance.Jobs, "the rehearsal of the backup repository", ProblemCodes.Repository,
         "check the mount of the repository on this machine", ending);
     private readonly RehearsalJob files = new(instance.Jobs, "the rehearsal of the member's files", ProblemCodes.AgentFiles,

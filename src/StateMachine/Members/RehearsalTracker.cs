@@ -25,7 +25,7 @@ public sealed record RehearsalTracker(ImmutableArray<RehearsalFailure> Latest, I
     /// <summary>The pause before the first round, in milliseconds. A server that has just started has more urgent work.</summary>
     public const long FirstPauseMs = 20_000;
 
-    private const long HealthyPauseMs = 30_000, ConfirmPauseMs = 2_000, FailingPauseMs = 10_000, LongestPauseMs = 50_000;
+    private const long HealthyPauseMs = 30_000, ConfirmPauseMs = 2_000, FailingPauseMs = 10_000;
 
     /// <summary>No round has failed.</summary>
     public static RehearsalTracker None { get; } = new([], []);
@@ -35,13 +35,6 @@ public sealed record RehearsalTracker(ImmutableArray<RehearsalFailure> Latest, I
 
     /// <summary>The pause before the next round, in milliseconds. A slow or full server gets no additional rounds.</summary>
     public long PauseMs => Confirmed.Length < Latest.Length ? ConfirmPauseMs : HasFailed ? FailingPauseMs : HealthyPauseMs;
-
-    /// <summary>
-    /// The pause of a rehearsal that logs in, which costs most of the processor time. It is as long as a report within a
-    /// minute allows: one round just misses a drift, the next finds it, and a third confirms it.
-    /// </summary>
-    /// <param name="roundMs">How long the last round took.</param>
-    public long PauseAfterLoginsMs(long roundMs) => Latest.IsEmpty ? Math.Max(HealthyPauseMs, LongestPauseMs - (3 * roundMs)) : PauseMs;
 
     /// <summary>
     /// Takes note of a round. A check that passed or could not be made ends its earlier failure. A check without a result

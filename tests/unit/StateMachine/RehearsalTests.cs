@@ -46,17 +46,6 @@ public sealed class RehearsalTests
         Assert.Equal(RehearsalTracker.None.PauseMs, lasting.PauseMs);
     }
 
-    [Theory]
-    [InlineData(0)]
-    [InlineData(2_000)]
-    [InlineData(9_000)]
-    public void Drift_is_confirmed_within_a_minute_also_with_slow_logins(long roundMs)
-    {
-        RehearsalTracker found = RehearsalTracker.None.Observe(Broken.Failures);
-        long worstMs = RehearsalTracker.None.PauseAfterLoginsMs(roundMs) + found.PauseAfterLoginsMs(roundMs) + (3 * roundMs);
-        Assert.InRange(worstMs, 50_000, 60_000);
-    }
-
     [Fact]
     public void Members_log_in_only_at_possible_primaries()
     {
