@@ -22,7 +22,7 @@ const string Usage = """
       --parallel N                clusters of the fault matrix that run at the same time (default 5)
       --runs N                    repetitions of every scenario (default 5; 50 with --only rejoin)
       --commit-seconds N          length of each commit measurement, all repetitions together (default 10)
-      --idle-seconds N            length of the idle measurement (default 60; 100 with --only rehearsals)
+      --idle-seconds N            length of the idle measurement (default 60)
       --load-seconds N            length of each load on the REST API (default 10)
       --lease-seconds N           how long a cluster at its lowest timing is loaded to see whether it keeps its lease (default 60)
       --raw FILE                  where raw numbers are appended, one JSON object a line; bench/run sets it, and saves them in bench/results/
@@ -140,8 +140,7 @@ try
 
     if (only.Contains("rehearsals"))
     {
-        var twoRounds = TimeSpan.FromSeconds(Number("idle-seconds", 100));
-        exitCode = await RehearsalCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), twoRounds, stop.Token) ? 0 : 1;
+        exitCode = await RehearsalCost.PrintAsync(workplace, Tool("BENCH_BASELINE"), options.IdleDuration, stop.Token) ? 0 : 1;
     }
 
     if (only.Contains("tls"))

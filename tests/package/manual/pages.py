@@ -203,8 +203,8 @@ def backup(walk):
     for heading in ('Take and verify backups', 'See to which times you can recover', 'Set the retention',
                     'Let the old backups expire', 'The repository is full', 'Turn backups off'):
         walk.section(heading)
-    # The repository already has this cluster's backups.
-    walk.section('Set up backups', replace={'backup setup': 'backup setup --force'})
+    walk.do('rm -r /mnt/backups/*')
+    walk.section('Set up backups')
 
 
 def point_in_time_recovery(walk):

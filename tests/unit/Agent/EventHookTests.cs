@@ -31,7 +31,8 @@ public sealed class EventHookTests : IDisposable
         { Path = files.Write($"{ConfigurationFixture.Minimal}on_event: {{command: {command}{settings}}}\n"), BaseDirectory = files.Directory };
         ConfigurationResult read = ConfigurationLoader.Load(request);
         Assert.Empty(read.Problems);
-        return new(new ConfigurationStore(request, read.Configuration!), cluster, new(static () => 0, NullLogger<BackgroundJobs>.Instance), NullLogger<EventHook>.Instance);
+        return new(new ConfigurationStore(request, read.Configuration!), cluster,
+            new(static () => 0, NullLogger<BackgroundJobs>.Instance), NullLogger<EventHook>.Instance);
     }
 
     private void Register(string name) => Apply(new RegisterPeer(new(new(name), $"{name}:7008", $"http://{name}:8008", PeerKind.Data)));
