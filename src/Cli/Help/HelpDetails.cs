@@ -45,6 +45,7 @@ internal static class HelpDetails
         "restore" => "--to, --to-name and --latest restore a separate copy while the cluster keeps running. "
             + "Inspect the copy, then use --accept or --cancel. Without options, the command shows the state of the copy.",
         "sandbox" => "Without a command or a test option, the cluster runs until Ctrl-C. Otherwise each run starts a new cluster and injects faults. "
+            + "The variable SANDBOX_PASSWORD replaces the random password. "
             + "The exit code is 0 if all runs pass, 1 if a run fails, 2 for invalid arguments, and 3 if the sandbox cannot run.",
         _ => null,
     };

@@ -79,6 +79,7 @@ internal static class HelpExamples
         "sandbox",
         "sandbox --runs 5",
         "sandbox --config dcs.yml --runs 20 -- ./my-app-tests",
+        "sandbox --port 6543 --add lost-ack,blackhole -- npm test",
         "sandbox --schedule host-crash,switchover --junit report.xml",
     ];
 

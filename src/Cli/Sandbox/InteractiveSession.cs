@@ -21,9 +21,10 @@ internal static class InteractiveSession
             REST API:  {string.Join("  ", cluster.Nodes.Select(static node => $"{node.Name} {node.ApiUrl}"))}
             Sign in:   {SandboxCluster.ApiUser}, password {cluster.Password}   for changes in the console or with curl -u
             Database:  {ClientVariables.Of(cluster)["DATABASE_URL"]}
+            Primary:   {ClientVariables.Of(cluster)["SANDBOX_PRIMARY_URL"]}   (one port that follows the primary)
             Log files: {plan.Directory.Cluster}/*.log
 
-            Run this line in each new terminal. It sets PATH, DATABASE_URL and the libpq variables:
+            Run this line in each new terminal. It sets PATH, DATABASE_URL, SANDBOX_PRIMARY_URL and the libpq variables:
 
               . {plan.Directory.Own}/activate
 

@@ -11,7 +11,8 @@ namespace Patroni.Raft.Cli.Sandbox;
 internal static class SandboxHost
 {
     /// <summary>Runs a test, or an interactive cluster if <paramref name="options"/> is null.</summary>
-    public static async Task<int> RunAsync(SandboxSettings settings, string? binDirectory, string transport, TestOptions? options, Terminal terminal)
+    public static async Task<int> RunAsync(
+        SandboxSettings settings, ClientAccess access, string? binDirectory, string transport, TestOptions? options, Terminal terminal)
     {
         TestSession? test = options is null ? null : new(options, terminal);
         test?.PrepareFiles();
@@ -23,6 +24,7 @@ internal static class SandboxHost
             HashSet<string> shown = [];
             var plan = new ClusterPlan(directory, settings, programs, transport)
             {
+                Access = access,
                 Warn = warning =>
                 {
                     if (shown.Add(warning)) terminal.Error.WriteLine($"Warning: {warning}");

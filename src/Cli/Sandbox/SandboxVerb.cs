@@ -21,11 +21,15 @@ internal sealed class SandboxVerb
         Text("--bin-dir", "DIR", "Directory of the PostgreSQL binaries. The default is PATH, then the newest installed version");
     private readonly Option<string?> transport = Text("--transport", "", "Network protocol for Raft (default: tcp)").OneOf("tcp", "http");
     private readonly Option<string?> sites = Text("--sites", "SITE,SITE,SITE", "Sites of the three nodes. The random faults then include site-lost and link-cut");
+    private readonly Option<int?> port = Number("--port", "Port that follows the primary (default: a free port)");
+    private readonly Option<string?> listen = Text("--listen", "ADDRESS", "IP address of that port (default: 127.0.0.1)");
     private readonly Option<int?> runs = Number("--runs", "Number of runs, each on a new cluster (default: 1)");
     private readonly Option<long?> seed = new("--seed")
     { Description = "Seed of the first run's schedule (default: random)", HelpName = "N", CustomParser = r => Values.WholeNumber<uint>("--seed")(r) };
     private readonly Option<int?> faults = Number("--faults", "Number of faults per run (default: 3)");
     private readonly Option<string?> only = Text("--only", "FAULT,...", $"Choose only from these faults: {string.Join(", ", Fault.Names)}");
+    private readonly Option<string?> add =
+        Text("--add", "FAULT,...", "Add these faults to the random ones of every run, such as lost-ack,blackhole");
     private readonly Option<string?> schedule = Text("--schedule", "SCHEDULE", "Inject exactly these faults, as FAULT[:DELAY[:DURATION]],... in seconds");
     private readonly Option<bool> failOnLoss = new("--fail-on-loss") { Description = "Fail a run that loses commits with asynchronous replication" };
     private readonly Option<bool> noShrink = new("--no-shrink") { Description = "Do not search for a minimal failing schedule" };
@@ -36,23 +40,26 @@ internal sealed class SandboxVerb
     private readonly Option<string?> junit = Text("--junit", "FILE", "Write the report as JUnit XML");
     private readonly Option<string?> logs = Text("--logs", "DIR", "Save the logs of the failed run, or else of the last run");
     private readonly Argument<string[]> program = new("COMMAND")
-    { Description = "The command to test, after --. It gets DATABASE_URL and the libpq variables", Arity = ArgumentArity.ZeroOrMore };
+    { Description = "The command to test, after --. It gets DATABASE_URL, SANDBOX_PRIMARY_URL and the libpq variables", Arity = ArgumentArity.ZeroOrMore };
 
-    private Option[] OfTest => [runs, seed, faults, only, schedule, failOnLoss, noShrink, once, waitReady, timeout, json, junit, logs];
+    private Option[] OfTest => [runs, seed, faults, only, add, schedule, failOnLoss, noShrink, once, waitReady, timeout, json, junit, logs];
 
     public static void AddTo(RootCommand root, Terminal terminal)
     {
         var verb = new SandboxVerb();
         var command = new Command(Name, "Start a temporary cluster, or test a command under failovers") { verb.program };
-        foreach (Option option in (Option[])[verb.config, verb.binDirectory, verb.transport, verb.sites, .. verb.OfTest]) command.Options.Add(option);
+        foreach (Option option in (Option[])[verb.config, verb.binDirectory, verb.transport, verb.sites, verb.port, verb.listen, .. verb.OfTest])
+            command.Options.Add(option);
         command.SetAction((parsed, _) =>
         {
             if (root.Options.FirstOrDefault(option => IsGiven(parsed, option)) is { } foreign)
                 throw Invalid($"{foreign.Name} does not apply to the sandbox, which creates its own cluster. Use --config for the cluster's settings.");
             TestOptions? options = verb.Read(parsed);
             SandboxSettings settings = SandboxSettings.Read(parsed.GetValue(verb.config)) with { Sites = Parsed(parsed, verb.sites, ParseSites) };
+            ClientAccess access = ClientAccess.Parse(
+                parsed.GetValue(verb.listen), parsed.GetValue(verb.port), Environment.GetEnvironmentVariable(ClientAccess.PasswordVariable));
             foreach (string note in settings.Notes) terminal.Error.WriteLine(note);
-            return SandboxHost.RunAsync(settings, parsed.GetValue(verb.binDirectory), parsed.GetValue(verb.transport) ?? "tcp", options, terminal);
+            return SandboxHost.RunAsync(settings, access, parsed.GetValue(verb.binDirectory), parsed.GetValue(verb.transport) ?? "tcp", options, terminal);
         });
         root.Subcommands.Add(command);
     }
@@ -64,7 +71,7 @@ internal sealed class SandboxVerb
         if (command.Length == 0 && !OfTest.Any(option => IsGiven(parsed, option))) return null;
         Option? Among(params Option[] options) => options.FirstOrDefault(option => IsGiven(parsed, option));
         if (command.Length == 0 && Among(once, waitReady, timeout) is { } idle) throw Invalid($"{idle.Name} needs a command after '--'.");
-        if (IsGiven(parsed, schedule) && Among(seed, faults, only) is { } random) throw Invalid($"--schedule cannot be combined with {random.Name}.");
+        if (IsGiven(parsed, schedule) && Among(seed, faults, only, add) is { } random) throw Invalid($"--schedule cannot be combined with {random.Name}.");
         if (parsed.GetValue(runs) == 0) throw Invalid("--runs must be at least 1.");
         if (parsed.GetValue(faults) > MostFaults) throw Invalid($"--faults must be at most {MostFaults}.");
         if (new[] { json, junit, logs }.FirstOrDefault(option => parsed.GetValue(option) == "") is { } empty) throw Invalid($"{empty.Name} needs a path.");
@@ -74,8 +81,8 @@ internal sealed class SandboxVerb
             Runs = parsed.GetValue(runs) ?? 1,
             Seed = parsed.GetValue(seed) ?? RandomNumberGenerator.GetInt32(1_000_000),
             FaultCount = parsed.GetValue(faults) ?? 3,
-            Kinds = Parsed(parsed, only, static text => text.Split(',').Select(Fault.ParseKind).ToArray())
-                ?? [.. Enum.GetValues<FaultKind>().Where(kind => kind < FaultKind.SiteLost || IsGiven(parsed, sites))],
+            Kinds = Parsed(parsed, only, ParseKinds) ?? Fault.DefaultKinds(hasSites: IsGiven(parsed, sites)),
+            AddedKinds = Parsed(parsed, add, ParseKinds) ?? [],
             Schedule = Parsed(parsed, schedule, Schedule.Parse),
             Once = parsed.GetValue(once),
             WaitsForReady = parsed.GetValue(waitReady),
@@ -87,7 +94,8 @@ internal sealed class SandboxVerb
             LogDirectory = parsed.GetValue(logs),
             ReplayOptions =
             [
-                .. new Option[] { config, binDirectory, transport, sites, failOnLoss, once, waitReady, timeout }.Where(option => IsGiven(parsed, option))
+                .. new Option[] { config, binDirectory, transport, sites, port, listen, failOnLoss, once, waitReady, timeout }
+                    .Where(option => IsGiven(parsed, option))
                     .SelectMany(option => parsed.GetResult(option)!.Tokens.Select(static token => token.Value).Prepend(option.Name)),
             ],
         };
@@ -117,6 +125,8 @@ internal sealed class SandboxVerb
             throw Invalid($"Invalid value for '{option.Name}': {e.Message}");
         }
     }
+
+    private static FaultKind[] ParseKinds(string text) => [.. text.Split(',').Select(Fault.ParseKind)];
 
     private static string[] ParseSites(string text) =>
         text.Split(',', StringSplitOptions.TrimEntries) is [{ Length: > 0 }, { Length: > 0 }, { Length: > 0 }] names && names.Distinct().Count() > 1

@@ -10,6 +10,7 @@ internal sealed record TestOptions
     public long Seed { get; init; }
     public int FaultCount { get; init; }
     public IReadOnlyList<FaultKind> Kinds { get; init; } = [];
+    public IReadOnlyList<FaultKind> AddedKinds { get; init; } = [];
     public IReadOnlyList<Fault>? Schedule { get; init; }
     public bool Once { get; init; }
     public bool WaitsForReady { get; init; }

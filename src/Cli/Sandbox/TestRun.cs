@@ -22,7 +22,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
         ClusterPlan plan, TestOptions options, IReadOnlyList<Fault> schedule, Action<string> say, CancellationToken cancellation)
     {
         var watch = Stopwatch.StartNew();
-        using var cluster = new SandboxCluster(plan);
+        using var cluster = new SandboxCluster(plan, relaysAllClients: schedule.Any(static fault => fault.NeedsClientRelay));
         try
         {
             RunResult result = await new TestRun(cluster, options, say).RunAsync(schedule, cancellation);
@@ -123,19 +123,21 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
             SandboxNode primary = await cluster.RecoverAsync(cancellation);
             if (command.HasFailed) break;
             say($"  Injecting {fault.Name} on {primary.Name}." + (command.HasEnded ? " Warning: The command has already ended and misses this fault." : ""));
-            await InjectAsync(fault, primary, workload, cancellation);
+            await InjectAsync(fault, primary, workload, command, cancellation);
         }
         if (options.Command.Count > 0 && !command.HasEnded) say($"  Waiting up to {options.Timeout.TotalSeconds:F0} s for the command to end.");
         return await command.FinishAsync(cancellation);
     }
 
-    private async Task InjectAsync(Fault fault, SandboxNode primary, Workload workload, CancellationToken cancellation)
+    private async Task InjectAsync(Fault fault, SandboxNode primary, Workload workload, UserCommand command, CancellationToken cancellation)
     {
         long began = Ledger.Now;
         SandboxNode? after = null;
+        bool isMissed = false;
         try
         {
-            await new FaultInjector(cluster, workload.Ledger).InjectAsync(fault, primary, cancellation);
+            isMissed = !await new FaultInjector(cluster, workload.Ledger, command).InjectAsync(fault, primary, cancellation);
+            if (isMissed) say($"  No client committed a write, so {fault.Name} had no effect.");
             await cluster.RecoverAsync(cancellation);
             await workload.MoreAsync(5, (int)cluster.Patience.TotalSeconds, cancellation);
             after = await cluster.RecoverAsync(cancellation);
@@ -143,7 +145,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
         finally
         {
             TimeSpan outage = TimeSpan.FromMicroseconds(workload.Ledger.LongestOutage(began, includesNow: true) / 1000);
-            injected.Add((new(fault, primary.Name, after?.Name, outage, null), Ledger.Now));
+            injected.Add((new(fault, primary.Name, after?.Name, outage, null) { IsMissed = isMissed }, Ledger.Now));
         }
     }
 

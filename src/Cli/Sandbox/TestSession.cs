@@ -16,7 +16,8 @@ internal sealed class TestSession(TestOptions options, Terminal terminal)
         for (int number = 1; number <= options.Runs && Report.Failure is null; number++)
         {
             long? seed = options.Schedule is null ? options.Seed + number - 1 : null;
-            IReadOnlyList<Fault> schedule = options.Schedule ?? Schedule.Generate(seed!.Value, options.FaultCount, options.Kinds, plan.Settings.Ttl);
+            IReadOnlyList<Fault> schedule = options.Schedule
+                ?? Schedule.Generate(seed!.Value, options.FaultCount, options.Kinds, plan.Settings.Ttl, options.AddedKinds);
             Say($"Run {number} of {options.Runs}{(seed is null ? "" : $", seed {seed}")}: starting a cluster for the schedule {Schedule.Format(schedule)}.");
             RunResult run = await TestRun.RunAsync(plan, options, schedule, Say, cancellation);
             Report = new([.. Report.Runs, run with { Seed = seed }]);

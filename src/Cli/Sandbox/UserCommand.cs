@@ -24,7 +24,10 @@ internal sealed class UserCommand : IAsyncDisposable
 
     public bool HasFailed => result.IsFaulted || result is { IsCompletedSuccessfully: true, Result: not null };
 
-    public bool HasEnded => options.Command.Count > 0 && result.IsCompleted;
+    /// <summary>Completes after the last execution. Null without a command.</summary>
+    public Task? Ended => options.Command.Count > 0 ? result : null;
+
+    public bool HasEnded => Ended is { IsCompleted: true };
 
     private string ReadyFile => $"{cluster.Plan.Directory.Own}/ready";
 

@@ -9,18 +9,21 @@ internal static class ClientVariables
     public static OrderedDictionary<string, string> Of(SandboxCluster cluster)
     {
         string Each(Func<SandboxNode, string> part) => string.Join(',', cluster.Nodes.Select(part));
-        string hosts = Each(static node => $"127.0.0.1:{node.PostgresPort}"), password = cluster.Password;
+        string hosts = string.Join(',', cluster.ClientPorts.Select(static port => $"127.0.0.1:{port}")), password = cluster.Password;
         return new()
         {
             ["DATABASE_URL"] = $"postgresql://postgres:{password}@{hosts}/postgres?target_session_attrs=read-write&connect_timeout=2",
             ["PGHOST"] = Each(static _ => "127.0.0.1"),
-            ["PGPORT"] = Each(static node => $"{node.PostgresPort}"),
+            ["PGPORT"] = string.Join(',', cluster.ClientPorts),
             ["PGUSER"] = "postgres",
             ["PGPASSWORD"] = password,
             ["PGDATABASE"] = "postgres",
             ["PGTARGETSESSIONATTRS"] = "read-write",
             ["PGCONNECT_TIMEOUT"] = "2",
             ["PGSSLMODE"] = "disable",
+            ["SANDBOX_PRIMARY_URL"] = $"postgresql://postgres:{password}@{cluster.PrimaryAddress}/postgres?sslmode=disable",
+            ["SANDBOX_PRIMARY_HOST"] = $"{cluster.PrimaryAddress.Address}",
+            ["SANDBOX_PRIMARY_PORT"] = $"{cluster.PrimaryAddress.Port}",
             ["SANDBOX_HOSTS"] = hosts,
             ["SANDBOX_API_URLS"] = Each(static node => node.ApiUrl),
             ["SANDBOX_API_USER"] = SandboxCluster.ApiUser,

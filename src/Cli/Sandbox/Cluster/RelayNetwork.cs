@@ -6,7 +6,7 @@ namespace Patroni.Raft.Cli.Sandbox.Cluster;
 
 /// <summary>
 /// The network between the nodes. Each node advertises the ports of relays in this process, so a partition needs no privileges.
-/// Clients use the real ports and are not partitioned.
+/// Clients do not use these relays and are not partitioned.
 /// </summary>
 internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
 {
@@ -53,7 +53,8 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
         return socket;
     }
 
-    private static async Task<Socket?> ConnectAsync(int port, CancellationToken cancellation)
+    /// <summary>Connects to a loopback port. Null if the connection fails.</summary>
+    public static async Task<Socket?> ConnectAsync(int port, CancellationToken cancellation)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try

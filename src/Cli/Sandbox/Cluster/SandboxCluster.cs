@@ -1,8 +1,10 @@
+using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using Patroni.Raft.Cli.Sandbox.Clients;
+using Patroni.Raft.Cli.Sandbox.Relay;
 using Patroni.Raft.Postgres.Queries;
 using Patroni.Raft.Raft;
 using Patroni.Raft.StateMachine.Configuration;
@@ -13,6 +15,8 @@ namespace Patroni.Raft.Cli.Sandbox.Cluster;
 /// <summary>What all clusters of one sandbox have in common.</summary>
 internal sealed record ClusterPlan(SandboxDirectory Directory, SandboxSettings Settings, string BinDirectory, string Transport)
 {
+    public required ClientAccess Access { get; init; }
+
     public Action<string>? Warn { get; init; }
 }
 
@@ -23,22 +27,39 @@ internal sealed class SandboxCluster : IDisposable
 
     private readonly HttpClient http = new(new SocketsHttpHandler { UseProxy = false });
 
-    public SandboxCluster(ClusterPlan plan)
+    /// <param name="plan">The settings.</param>
+    /// <param name="relaysAllClients">Whether multi-host clients also connect through <see cref="Clients"/>.</param>
+    /// <exception cref="IOException">The primary port is not available.</exception>
+    public SandboxCluster(ClusterPlan plan, bool relaysAllClients = false)
     {
         Plan = plan;
+        Password = plan.Access.Password ?? RandomNumberGenerator.GetHexString(24, lowercase: true);
+        // First, so that no node reserves a fixed port.
+        PrimaryAddress = Clients.Add(plan.Access.Address, "a primary", () => PrimaryLookup.FindPortAsync(Nodes!));
         Network = new(plan.Directory);
         Nodes = [.. SandboxDirectory.NodeNames.Select((name, i) =>
             new SandboxNode(name, plan.Directory, Network, http, Password) { Site = plan.Settings.Sites?[i] })];
+        ClientPorts = [.. Nodes.Select(node => relaysAllClients
+            ? Clients.Add(new(IPAddress.Loopback, 0), node.Name, () => Task.FromResult<int?>(node.PostgresPort)).Port
+            : node.PostgresPort)];
     }
 
     public ClusterPlan Plan { get; }
 
     public RelayNetwork Network { get; }
 
+    public ClientRelay Clients { get; } = new();
+
+    /// <summary>The port that follows the primary.</summary>
+    public IPEndPoint PrimaryAddress { get; }
+
+    /// <summary>The loopback port of each node for multi-host clients.</summary>
+    public IReadOnlyList<int> ClientPorts { get; }
+
     public IReadOnlyList<SandboxNode> Nodes { get; }
 
     /// <summary>For PostgreSQL and the REST API.</summary>
-    public string Password { get; } = RandomNumberGenerator.GetHexString(24, lowercase: true);
+    public string Password { get; }
 
     /// <summary>How long a bootstrap, a failover or a recovery may take on a slow machine.</summary>
     public TimeSpan Patience => TimeSpan.FromSeconds(120) + 3 * Plan.Settings.Ttl;
@@ -59,6 +80,7 @@ internal sealed class SandboxCluster : IDisposable
                 ? throw new IOException($"The agent of {dead.Name} exited during the bootstrap. Its log ends with:\n{dead.LogTail()}")
                 : HealthyPrimaryAsync(), cancellation);
             await ReportIgnoredParametersAsync(primary, cancellation);
+            Clients.Open();
             return primary;
         }
         catch (TimeoutException e)
@@ -113,6 +135,7 @@ internal sealed class SandboxCluster : IDisposable
     public void Dispose()
     {
         Plan.Directory.RemoveCluster();
+        Clients.Dispose();
         Network.Dispose();
         http.Dispose();
         foreach (SandboxNode node in Nodes) node.Dispose();

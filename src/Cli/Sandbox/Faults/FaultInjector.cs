@@ -6,14 +6,17 @@ using Patroni.Raft.Cli.Sandbox.Cluster;
 namespace Patroni.Raft.Cli.Sandbox.Faults;
 
 /// <summary>Applies a fault to the primary, and ends the fault.</summary>
-internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger)
+internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger, UserCommand command)
 {
+    private const decimal CommitWaitSeconds = 30;
+
     /// <summary>A resumed PostgreSQL can run before its guard does. This is a documented limit of fencing, so the checker excuses this time.</summary>
     private static readonly TimeSpan ThawLimit = TimeSpan.FromSeconds(3);
 
     /// <summary>Returns when the fault has ended. <see cref="SandboxCluster.RecoverAsync"/> restarts a killed agent.</summary>
+    /// <returns>False if the fault had no effect, because no client committed.</returns>
     /// <exception cref="TimeoutException">The expected failover or switchover did not happen.</exception>
-    public async Task InjectAsync(Fault fault, SandboxNode primary, CancellationToken cancellation)
+    public async Task<bool> InjectAsync(Fault fault, SandboxNode primary, CancellationToken cancellation)
     {
         Task LastAsync() => fault.Duration is { } seconds ? Task.Delay(TimeSpan.FromSeconds((double)seconds), cancellation)
             : Poll.ForAsync($"a failover from {primary.Name}", cluster.Patience, () => cluster.PrimaryAsync(except: primary), cancellation);
@@ -58,7 +61,19 @@ internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger)
                 await OutlastLeaseAsync();
                 cluster.Network.Heal();
                 break;
+            case FaultKind.LostAck:
+                Task limit = Task.Delay(TimeSpan.FromSeconds((double)(fault.Duration ?? CommitWaitSeconds)), cancellation);
+                bool isLost = await cluster.Clients.LoseAcknowledgementAsync(Task.WhenAny(limit, command.Ended ?? limit));
+                cancellation.ThrowIfCancellationRequested();
+                return isLost;
+            case FaultKind.Blackhole:
+                if (!cluster.Clients.Silence(primary.PostgresPort))
+                    cluster.Plan.Warn?.Invoke("The kernel lacks IP_MINTTL, so TCP keepalives cannot detect blackhole. Use a query timeout.");
+                primary.Crash();
+                await LastAsync();
+                break;
         }
+        return true;
     }
 
     /// <summary>The Raft leader if it is among these nodes, because the primary needs that link for its lease.</summary>

@@ -10,7 +10,9 @@ internal static class Schedule
     /// <param name="count">The number of faults.</param>
     /// <param name="kinds">The allowed kinds. Their order does not matter.</param>
     /// <param name="ttl">A third of the lasting faults end within 1.2 times this, before or during the failover. The others wait for the failover.</param>
-    public static IReadOnlyList<Fault> Generate(long seed, int count, IEnumerable<FaultKind> kinds, TimeSpan ttl)
+    /// <param name="added">Inserted at random places in this order. They do not change the seed's other faults.</param>
+    public static IReadOnlyList<Fault> Generate(
+        long seed, int count, IEnumerable<FaultKind> kinds, TimeSpan ttl, IReadOnlyList<FaultKind>? added = null)
     {
         FaultKind[] allowed = [.. kinds.Distinct().Order()];
         ulong state = (ulong)seed;
@@ -23,13 +25,16 @@ internal static class Schedule
             return (int)((mixed ^ (mixed >> 31)) % (ulong)limit);
         }
 
-        List<Fault> faults = [];
-        while (faults.Count < count)
+        Fault Draw(FaultKind kind)
         {
-            FaultKind kind = allowed[Below(allowed.Length)];
             decimal delay = (5 + Below(26)) / 10m, duration = (1 + Below((int)(Math.Min(ttl.TotalSeconds, 3600) * 12))) / 10m;
-            faults.Add(new(kind, delay, Below(3) == 0 && Fault.Lasts(kind) ? duration : null));
+            return new(kind, delay, Below(3) == 0 && Fault.Lasts(kind) ? duration : null);
         }
+
+        List<Fault> faults = [];
+        while (faults.Count < count) faults.Add(Draw(allowed[Below(allowed.Length)]));
+        int[] places = [.. (added ?? []).Select(_ => Below(count + 1)).Order()];
+        foreach ((int index, int place) in places.Index()) faults.Insert(place + index, Draw(added![index]));
         return faults;
     }
 

@@ -18,6 +18,11 @@ internal static class ReportFormats
         if (report.Runs.Any(static run => run.Faults.Count > 0)) text.AppendLine(Table(report.Runs.Select(static (run, i) => (i + 1, run))));
         if (report.Runs.Sum(static run => run.CancelledCommits) is > 0 and var cancelled)
             text.AppendLine($"Warning: PostgreSQL logged \"{CancelledCommits.Warning}\" for {cancelled} of your commits: {CancelledCommits.Advice}.");
+        if (report.Runs.SelectMany(static run => run.Faults).Count(static fault => fault.IsMissed) is > 0 and var missed)
+        {
+            text.AppendLine($"Warning: {missed} of the lost-ack faults had no effect, because no client committed a write in time. "
+                + "Keep writing until $SANDBOX_DONE_FILE exists. Writes inside a SELECT do not count.");
+        }
         if (report.Failure is { } failure)
         {
             text.AppendLine($"Run {report.Runs.Count} failed: {failure.Message}").AppendLine(Reproduction(report));
@@ -54,6 +59,7 @@ internal static class ReportFormats
                 ["primary_after"] = fault.PrimaryAfter,
                 ["outage_seconds"] = Math.Round(fault.Outage.TotalSeconds, 2),
                 ["lost_commits"] = fault.LostCommits,
+                ["missed"] = fault.IsMissed,
             })]),
         })]),
     }.ToJsonString(new() { WriteIndented = true, Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }) + "\n";
@@ -79,6 +85,7 @@ internal static class ReportFormats
             {
                 Property($"{number + 1}.{fault.Fault.Name}.outage_seconds", Seconds(fault.Outage));
                 Property($"{number + 1}.{fault.Fault.Name}.lost_commits", fault.LostCommits);
+                if (fault.IsMissed) Property($"{number + 1}.{fault.Fault.Name}.missed", "true");
             }
             xml.AppendLine("      </properties>");
             if (run.Failure is { } failure)
@@ -105,7 +112,7 @@ internal static class ReportFormats
         [
             .. runs.SelectMany(static one => one.Run.Faults.Select(fault => (IReadOnlyList<string>)
             [
-                $"{one.Number}", $"{one.Run.Seed}", $"{fault.Fault}",
+                $"{one.Number}", $"{one.Run.Seed}", $"{fault.Fault}{(fault.IsMissed ? " (missed)" : "")}",
                 fault.PrimaryAfter == fault.Node ? fault.Node : $"{fault.Node} -> {fault.PrimaryAfter ?? "?"}",
                 $"{Seconds(fault.Outage)} s", fault.LostCommits is { } lost ? $"{lost}" : "?",
             ])),

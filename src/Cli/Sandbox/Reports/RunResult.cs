@@ -20,7 +20,11 @@ internal sealed record Failure(string Code, string Message)
 /// <param name="PrimaryAfter">Null if the cluster did not recover.</param>
 /// <param name="Outage">The longest time without an acknowledged commit.</param>
 /// <param name="LostCommits">Null if the final data could not be read.</param>
-internal sealed record FaultResult(Fault Fault, string Node, string? PrimaryAfter, TimeSpan Outage, int? LostCommits);
+internal sealed record FaultResult(Fault Fault, string Node, string? PrimaryAfter, TimeSpan Outage, int? LostCommits)
+{
+    /// <summary>Whether lost-ack found no commit of a client.</summary>
+    public bool IsMissed { get; init; }
+}
 
 /// <summary>One schedule on one cluster.</summary>
 /// <param name="Seed">Null for a given schedule.</param>
