@@ -136,7 +136,7 @@ internal sealed class TestRun(SandboxCluster cluster, TestOptions options, Actio
         bool isMissed = false;
         try
         {
-            isMissed = !await new FaultInjector(cluster, workload.Ledger, command).InjectAsync(fault, primary, cancellation);
+            isMissed = !await new FaultInjector(cluster, workload.Ledger, command.Ended).InjectAsync(fault, primary, cancellation);
             if (isMissed) say($"  No client committed a write, so {fault.Name} had no effect.");
             await cluster.RecoverAsync(cancellation);
             await workload.MoreAsync(5, (int)cluster.Patience.TotalSeconds, cancellation);

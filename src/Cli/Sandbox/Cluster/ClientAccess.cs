@@ -13,7 +13,7 @@ internal sealed record ClientAccess(IPEndPoint Address, string? Password)
     /// <exception cref="CliException">A value is invalid.</exception>
     public static ClientAccess Parse(string? listen, int? port, string? password)
     {
-        static CliException Invalid(string message) => new(message, SandboxVerb.InvalidArguments);
+        static CliException Invalid(string message) => new(message, 2);
         listen ??= "127.0.0.1";
         // IPAddress also accepts a single number, and ignores a port after brackets.
         if (!IPAddress.TryParse(listen, out IPAddress? address) || listen.Contains('[')

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Patroni.Raft.Cli.Sandbox.Relay;
 using Patroni.Raft.Linux.Isolation;
 
 namespace Patroni.Raft.Cli.Sandbox.Cluster;
@@ -53,28 +54,12 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
         return socket;
     }
 
-    /// <summary>Connects to a loopback port. Null if the connection fails.</summary>
-    public static async Task<Socket?> ConnectAsync(int port, CancellationToken cancellation)
-    {
-        var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(IPAddress.Loopback, port, cancellation);
-            return socket;
-        }
-        catch (Exception e) when (e is SocketException or OperationCanceledException)
-        {
-            socket.Dispose();
-            return null;
-        }
-    }
-
     /// <summary>Listens only while the target listens, because the agents distinguish a refused connection from a hung one.</summary>
     private async Task ServeAsync(Route route, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested)
         {
-            Socket? probe = await ConnectAsync(route.Target, cancellation);
+            Socket? probe = await Loopback.ConnectAsync(route.Target, cancellation);
             probe?.Dispose();
             if (probe is not null) await ListenAsync(route, cancellation);
             await Task.Delay(ProbeInterval, CancellationToken.None);
@@ -118,7 +103,7 @@ internal sealed class RelayNetwork(SandboxDirectory directory) : IDisposable
         {
             var link = new Link(route, ((IPEndPoint)client.RemoteEndPoint!).Port);
             await PassAsync(link, cancellation);
-            using Socket? server = await ConnectAsync(route.Target, cancellation);
+            using Socket? server = await Loopback.ConnectAsync(route.Target, cancellation);
             if (server is null) refused.TrySetResult();
             else await Task.WhenAll(PumpAsync(client, server, link, cancellation), PumpAsync(server, client, link, cancellation));
         }

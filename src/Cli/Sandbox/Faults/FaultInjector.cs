@@ -6,7 +6,10 @@ using Patroni.Raft.Cli.Sandbox.Cluster;
 namespace Patroni.Raft.Cli.Sandbox.Faults;
 
 /// <summary>Applies a fault to the primary, and ends the fault.</summary>
-internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger, UserCommand command)
+/// <param name="cluster">The target.</param>
+/// <param name="ledger">Records the times that the checker excuses.</param>
+/// <param name="commandEnded">Ends the wait for a client's commit. Null without a command.</param>
+internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger, Task? commandEnded)
 {
     private const decimal CommitWaitSeconds = 30;
 
@@ -63,7 +66,7 @@ internal sealed class FaultInjector(SandboxCluster cluster, Ledger ledger, UserC
                 break;
             case FaultKind.LostAck:
                 Task limit = Task.Delay(TimeSpan.FromSeconds((double)(fault.Duration ?? CommitWaitSeconds)), cancellation);
-                bool isLost = await cluster.Clients.LoseAcknowledgementAsync(Task.WhenAny(limit, command.Ended ?? limit));
+                bool isLost = await cluster.Clients.LoseAcknowledgementAsync(Task.WhenAny(limit, commandEnded ?? limit));
                 cancellation.ThrowIfCancellationRequested();
                 return isLost;
             case FaultKind.Blackhole:

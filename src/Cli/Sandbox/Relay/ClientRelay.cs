@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Patroni.Raft.Cli.Sandbox.Cluster;
 
 namespace Patroni.Raft.Cli.Sandbox.Relay;
 
@@ -123,7 +122,7 @@ internal sealed class ClientRelay : IDisposable
         }
 
         int? target = await port.FindServer();
-        using Socket? server = target is null ? null : await RelayNetwork.ConnectAsync(target.Value, ending.Token);
+        using Socket? server = target is null ? null : await Loopback.ConnectAsync(target.Value, ending.Token);
         if (server is null)
         {
             await client.SendAsync(StartupPacket.Refusal($"the sandbox cannot reach {port.Server}; try again"), ending.Token);
@@ -148,7 +147,7 @@ internal sealed class ClientRelay : IDisposable
     {
         ClientSession? session;
         lock (sessions) session = sessions.FirstOrDefault(candidate => candidate.HasKey(key));
-        using Socket? server = session is null ? null : await RelayNetwork.ConnectAsync(session.ServerPort, ending.Token);
+        using Socket? server = session is null ? null : await Loopback.ConnectAsync(session.ServerPort, ending.Token);
         if (server is null) return;
         await server.SendAsync(request.Bytes, ending.Token);
         // A client waits for the server to close this connection, so that the request cannot cancel a later statement.
