@@ -24,12 +24,17 @@ internal sealed class BackgroundProgram : IDisposable
     public string Output => string.Join('\n', lines);
 
     /// <summary>Waits for a line with a prefix, and returns the rest of the line.</summary>
-    public async Task<string> LineAsync(string prefix)
+    public async Task<string> LineAsync(string prefix) =>
+        (await FindAsync(prefix, line => line.StartsWith(prefix, StringComparison.Ordinal)))[prefix.Length..];
+
+    /// <summary>Waits for a line that contains a text.</summary>
+    public Task TextAsync(string text) => FindAsync(text, line => line.Contains(text, StringComparison.Ordinal));
+
+    private async Task<string> FindAsync(string what, Func<string, bool> matches)
     {
         try
         {
-            return await Wait.ForAsync(prefix,
-                () => Task.FromResult(lines.FirstOrDefault(line => line.StartsWith(prefix, StringComparison.Ordinal))?[prefix.Length..]), 300);
+            return await Wait.ForAsync(what, () => Task.FromResult(lines.FirstOrDefault(matches)), 300);
         }
         catch (TimeoutException e)
         {

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using Npgsql;
 using Patroni.Raft.IntegrationTests.Api;
+using Patroni.Raft.IntegrationTests.Setup;
 using Xunit;
 
 namespace Patroni.Raft.IntegrationTests.Sandbox;
@@ -30,8 +31,7 @@ public sealed class DriverTests
         [
             project.Start($"python3 '{Repository.Root}/docs/examples/psycopg_client.py' \"$DATABASE_URL\"", variables),
             project.Start($"\"${{SANDBOX_TEST_NODE:-node}}\" '{Repository.Root}/docs/examples/pg_client.cjs' \"$SANDBOX_HOSTS\"", variables),
-            project.Start("java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -cp /usr/share/java/postgresql.jar "
-                + $"'{Repository.Root}/tests/integration/Sandbox/JdbcClient.java' '{Advice("jdbc:")}' '{Write}'", variables),
+            project.Start(Jdbc(Advice("jdbc:"), Write), variables),
         ];
         using var ending = new CancellationTokenSource();
         ConcurrentBag<string> timelines = [];
@@ -57,6 +57,51 @@ public sealed class DriverTests
         ProcessControl.Signal(sandbox.Process.Id, ProcessControl.SigTerm);
         await sandbox.EndsWithAsync(130);
     }
+
+    [Fact]
+    public Task Printed_strings_for_JDBC_and_node_postgres_verify_a_production_cluster() => SetupCluster.RunAsync(async cluster =>
+    {
+        const string Endpoint = "127.0.0.77", UnnamedAddress = "127.0.0.78";
+        const string Sql = "SELECT concat($$tls $$, ssl, $$ $$, host(inet_server_addr())) FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
+        SetupNode node = cluster["n1"];
+        await cluster.MustAsync(["init", "main", "--production", "--endpoint", Endpoint, .. node.Options]);
+        using var project = new SandboxProject();
+        File.WriteAllText($"{project.Root}/ca.crt", (await cluster.MustAsync("tls", "show", "-c", node.File)).Output);
+        await Shell.MustAsync("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=other",
+            "-out", $"{project.Root}/other.crt", "-keyout", $"{project.Root}/other.key");
+
+        async Task ExpectAsync(string command, string text)
+        {
+            BackgroundProgram client = project.Start(command,
+                new("PGUSER", "postgres"), new("PGPASSWORD", node.Configuration.Postgresql!.Superuser.Password!));
+            await client.TextAsync(text);
+            client.Process.Kill();
+        }
+
+        string jdbc = (await cluster.MustAsync("dsn", "--driver", "jdbc", "-c", node.File)).Output.Trim();
+        await ExpectAsync(Jdbc(jdbc, Sql), $"tls t {Endpoint}");
+        await ExpectAsync(Jdbc(jdbc.Replace(Endpoint, UnnamedAddress), Sql), "PgjdbcHostnameVerifier");
+        await ExpectAsync(Jdbc(jdbc.Replace("ca.crt", "other.crt"), Sql), "PKIX");
+
+        string url = (await cluster.MustAsync("dsn", "--driver", "node-postgres", "-c", node.File)).Output.Trim();
+        await ExpectAsync(NodePostgres(url, Sql), $"tls t {Endpoint}");
+        await ExpectAsync(NodePostgres(url.Replace(Endpoint, UnnamedAddress), Sql), "ERR_TLS_CERT_ALTNAME_INVALID");
+        await ExpectAsync(NodePostgres(url.Replace("ca.crt", "other.crt"), Sql), "certificate");
+        string impatient = url.Replace("query_timeout=30000", "query_timeout=100");
+        await ExpectAsync(NodePostgres(impatient, "SELECT pg_sleep(600)"), "Query read timeout");
+    });
+
+    private static string Jdbc(string url, string sql) =>
+        "java -XX:-UsePerfData -XX:TieredStopAtLevel=1 -cp /usr/share/java/postgresql.jar "
+        + $"'{Repository.Root}/tests/integration/Sandbox/JdbcClient.java' '{url}' '{sql}'";
+
+    private static string NodePostgres(string url, string sql) => $$"""
+        "${SANDBOX_TEST_NODE:-node}" -e '
+          const { Pool } = require("pg");
+          new Pool({ connectionString: process.argv[1] }).query(process.argv[2])
+            .then(({ rows }) => console.log(rows), (error) => console.log(error.code, error.message));
+        ' '{{url}}' '{{sql}}'
+        """;
 
     /// <summary>Waits until one of the nodes is the primary, and returns its timeline as the clients print it.</summary>
     private static async Task<string> TimelineAsync(string[] urls)
