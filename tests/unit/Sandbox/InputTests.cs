@@ -23,6 +23,13 @@ public sealed class InputTests : IDisposable
     [InlineData("--schedule freeze:1:2:3", "FAULT[:DELAY[:DURATION]]")]
     [InlineData("--schedule switchover:1:2", "single event")]
     [InlineData("--schedule freeze --seed 1", "cannot be combined with --seed")]
+    [InlineData("--schedule freeze --add lost-ack", "cannot be combined with --add")]
+    [InlineData("--add lost", "'lost' is not a fault")]
+    [InlineData("--port 0", "from 1 to 65535")]
+    [InlineData("--port 65536", "from 1 to 65535")]
+    [InlineData("--listen 0", "not an IP address")]
+    [InlineData("--listen 127.0.0.1:5432", "--port for the port")]
+    [InlineData("--listen [::1]:5432", "--port for the port")]
     [InlineData("--runs 0", "at least 1")]
     [InlineData("--seed -1", "'--seed'")]
     [InlineData("--faults 1001", "at most 1000")]
@@ -56,6 +63,16 @@ public sealed class InputTests : IDisposable
         SandboxSettings settings = SandboxSettings.Read(file);
         Assert.Equal((TimeSpan.FromSeconds(7), true, true), (settings.Ttl, settings.IsSynchronous, settings.Dynamic.Postgresql.UsePgRewind));
     }
+
+    [Fact]
+    public void Primary_port_is_on_loopback_by_default() =>
+        Assert.Equal("127.0.0.1:6543", $"{ClientAccess.Parse(null, 6543, null).Address}");
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("p@ss;word")]
+    public void Password_that_would_break_a_URL_is_refused(string password) =>
+        Assert.Equal(2, Assert.Throws<CliException>(() => ClientAccess.Parse(null, null, password)).ExitCode);
 
     [Fact]
     public void Production_sizes_are_reduced_and_labels_are_ignored()

@@ -38,7 +38,7 @@ public sealed class ReportTests
     {
         JsonNode report = JsonNode.Parse(ReportFormats.Json(Failed(Awkward)))!;
         Assert.Equal(("failed", Awkward), ((string?)report["result"], (string?)report["replay"]));
-        Assert.Equal("""{"fault":"host-crash","node":"node1","primary_after":"node2","outage_seconds":4.5,"lost_commits":3}""",
+        Assert.Equal("""{"fault":"host-crash","node":"node1","primary_after":"node2","outage_seconds":4.5,"lost_commits":3,"missed":false}""",
             report["runs"]![0]!["faults"]![0]!.ToJsonString());
     }
 

@@ -5,7 +5,7 @@ namespace Patroni.Raft.UnitTests.Sandbox;
 
 public sealed class ScheduleTests
 {
-    private static readonly FaultKind[] All = [.. Enum.GetValues<FaultKind>().Where(static kind => kind < FaultKind.SiteLost)];
+    private static readonly FaultKind[] All = Fault.DefaultKinds(hasSites: false);
 
     private static IReadOnlyList<Fault> Generate(long seed, int count, params FaultKind[] kinds) =>
         Schedule.Generate(seed, count, kinds is [] ? All : kinds, TimeSpan.FromSeconds(10));
@@ -14,6 +14,16 @@ public sealed class ScheduleTests
     [Fact]
     public void A_seed_keeps_its_schedule() =>
         Assert.Equal("partition:2.4,agent-crash:0.7:4.6,host-crash:2.3", Schedule.Format(Schedule.Generate(1, 3, All, TimeSpan.FromSeconds(5))));
+
+    [Fact]
+    public void Added_faults_keep_their_order_and_the_other_faults_of_the_seed() => Assert.All(Enumerable.Range(0, 200), static seed =>
+    {
+        FaultKind[] added = [FaultKind.Blackhole, FaultKind.LostAck, FaultKind.LostAck];
+        IReadOnlyList<Fault> faults = Schedule.Generate(seed, seed % 5, All, TimeSpan.FromSeconds(10), added);
+        Assert.Equal(Generate(seed, seed % 5), faults.Where(static fault => !fault.NeedsClientRelay));
+        Assert.Equal(added, faults.Select(static fault => fault.Kind).Where(added.Contains));
+        Assert.Equal(faults, Schedule.Parse(Schedule.Format(faults)));
+    });
 
     [Fact]
     public void Seeds_cover_every_fault_with_and_without_a_duration()
