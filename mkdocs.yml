@@ -54,6 +54,7 @@ nav:
       - connecting.md
       - sandbox.md
       - pooler.md
+      - cloud.md
       - everyday-changes.md
       - tuning.md
       - maintenance.md
